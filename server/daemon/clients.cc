@@ -146,6 +146,8 @@ void DaemonClients::Serve() {
   services_->quorum_wait().SetReady(true);
   health_.SetServing(true);
   door_->HoldConnections(false);
+  // Testcontainers waits for this line.
+  ETCDD_LOG(kInfo, "grpc service status changed", {{"service", ""}, {"status", "SERVING"}});
   for (const Served& served : served_) {
     ETCDD_LOG(kInfo,
               served.tls ? "serving client traffic securely"

@@ -35,6 +35,7 @@ class AmendedExchange final : public net::Http1Exchange {
   void OnWritable(absl::AnyInvocable<void()> callback) override {
     inner_->OnWritable(std::move(callback));
   }
+  void SetWaitsForOthers() override { inner_->SetWaitsForOthers(); }
   void OnCancel(absl::AnyInvocable<void()> callback) override {
     inner_->OnCancel(std::move(callback));
   }

@@ -80,6 +80,9 @@ class GatewayCall final : public GatewayContext<rpc::Call>,
   std::string_view request() const override { return message_; }
   bool cancelled() const override { return cancelled_; }
   void OnCancel(absl::AnyInvocable<void()> callback) override;
+  void SetWaitsForOthers() override {
+    if (exchange_ != nullptr) exchange_->SetWaitsForOthers();
+  }
   void Finish(absl::Status status, base::Reply reply) override;
 
  private:

@@ -105,8 +105,10 @@ void Connection::ReadInput() {
     case IoResult::kFailed:
       // The client is given time to read the alert: closing now could overtake it.
       if (shaking_hands_ && !lingering_) return Linger();
-      [[fallthrough]];
-    case IoResult::kClosed: Close(); return;
+      return Close();
+    case IoResult::kClosed:
+      if (session_ == nullptr || !session_->OnEndOfInput()) Close();
+      return;
   }
   if (bytes.size() == kReceiveBufferBytes || hung_up_ || stream_->has_pending()) {
     loop().NextTurn(&read_hook_);

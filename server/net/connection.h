@@ -102,6 +102,8 @@ class Connection final : private SessionHost,
   const std::shared_ptr<const RemotePeer>& peer() const override { return peer_; }
   ConnectionMemory& open_memory() override { return memory_; }
   void OnInputThrottle() override { WantInput(); }
+  bool has_leases() const override { return session_->has_leases(); }
+  bool reads_for_keepalives() const override { return is_overdue(); }
   void OnReady(uint32_t events) override;
 
   void ReadInput();

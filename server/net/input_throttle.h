@@ -14,6 +14,9 @@
 // A connection with few pending requests is read up to twice the limit, so that a modest client
 // does not wait for a greedy one.
 //
+// Keepalives share their socket with the requests that wait. So a connection with leases waits only
+// briefly. Then it is read on, and its session refuses the calls that do not fit.
+//
 // Confined to the loop.
 
 #include <optional>
@@ -32,6 +35,8 @@ inline constexpr absl::Duration kInputThrottleInterval = absl::Milliseconds(1);
 // After this wait a connection is read once regardless of memory. Its socket may hold what the
 // others wait for, such as a flow-control update that lets a reply leave.
 inline constexpr absl::Duration kInputThrottleWaitMax = absl::Seconds(5);
+// How long a connection with leases waits. The shortest lease of 2 s is renewed with 1.3 s left.
+inline constexpr absl::Duration kKeepAliveDelayMax = absl::Milliseconds(500);
 // So many bytes of requests keep the log and the storage busy; more would only delay other writes.
 // Above it, a connection that has kLongRequestsMin long requests under way waits with the next.
 inline constexpr int64_t kBusyRequestBytes = 16 << 20;
@@ -48,6 +53,9 @@ class InputThrottle {
    public:
     // Tells the client to call MayRead again.
     virtual void OnInputThrottle() = 0;
+    virtual bool has_leases() const { return false; }
+    // After MayRead has returned true: whether that was only because of its leases.
+    bool is_overdue() const { return waits_since_ != absl::InfiniteDuration(); }
 
    protected:
     ~Client() = default;
@@ -96,10 +104,13 @@ class InputThrottle {
   // OnInputThrottle call later.
   bool MayRead(Requests requests, Client* client) {
     const bool caches_shrink = memory_->held() > memory_->resident_bytes_max;
-    if ((caches_shrink || (IsClosed(requests) && !HasTurn(requests, client))) &&
-        loop_->now() - client->waits_since_ < kInputThrottleWaitMax) {
-      Wait(client);
-      return false;
+    if (caches_shrink || (IsClosed(requests) && !HasTurn(requests, client))) {
+      const absl::Duration waited = loop_->now() - client->waits_since_;
+      if (waited >= kKeepAliveDelayMax && client->has_leases()) return true;
+      if (waited < kInputThrottleWaitMax) {
+        Wait(client);
+        return false;
+      }
     }
     client->waits_since_ = absl::InfiniteDuration();
     return true;

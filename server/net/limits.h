@@ -162,6 +162,9 @@ inline constexpr size_t kHttp1UnreadBytesMax = 64 << 10;
 // The line with the size of a chunk, and all trailers of a body.
 inline constexpr size_t kHttp1ChunkLineBytesMax = 4 << 10;
 inline constexpr absl::Duration kHttp1RequestWaitMax = absl::Minutes(5);
+// A client that has half-closed cannot be told from one that has gone. Its request has this time
+// from its start to begin the answer, and is cancelled then.
+inline constexpr absl::Duration kHalfClosedRequestTimeMax = absl::Seconds(2);
 // Queued bytes of a streamed answer above which Write says false.
 inline constexpr size_t kHttp1QueueBytesHigh = 1 << 20;
 

@@ -31,6 +31,8 @@ class SessionHost {
   virtual bool is_turn_of_pushes() const { return true; }
   // The session's wants_input() turned true again.
   virtual void WantInput() = 0;
+  // Whether the input is read only for its keepalives (input_throttle.h).
+  virtual bool reads_for_keepalives() const { return false; }
   virtual const std::shared_ptr<const RemotePeer>& peer() const = 0;
   // Where the session counts what its client makes it hold.
   virtual ConnectionMemory& open_memory() = 0;
@@ -54,6 +56,10 @@ class ProtocolSession {
   // False while more input would only grow memory.
   virtual bool wants_input() const = 0;
   virtual InputThrottle::Requests requests() const = 0;
+  // Whether the client has granted or renewed a lease on this connection.
+  virtual bool has_leases() const { return false; }
+  // The client sends no more; may be called again. False: the connection is to be closed at once.
+  virtual bool OnEndOfInput() { return false; }
   // True when the connection is to be closed once everything produced has been written.
   virtual bool finished() const = 0;
   // The client is given up: what it has not taken is not for it any more.

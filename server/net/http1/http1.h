@@ -81,6 +81,8 @@ class Http1Exchange {
   virtual ~Http1Exchange() = default;
   virtual const Http1Request& request() const = 0;
   virtual void Respond(Http1Response response) = 0;
+  // The answer comes when another client acts, as for a lock. A half-close cancels such a request.
+  virtual void SetWaitsForOthers() {}
   // Sends status and header of an answer whose body follows in chunks (`body` is ignored).
   virtual void StartStream(Http1Response head) = 0;
   // Sends one chunk. False when more than the limit is queued: wait for OnWritable's callback.

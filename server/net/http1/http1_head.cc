@@ -35,6 +35,13 @@ bool IsSame(std::string_view a, std::string_view b) {
   return absl::EqualsIgnoreCase(Abseil(a), Abseil(b));
 }
 
+bool HasKnownEncoding(const Http1HeadParser& parser) {
+  constexpr std::string_view kName = "Transfer-Encoding";
+  const size_t encodings = parser.Count(kName);
+  return encodings == 0 ||
+         (encodings == 1 && absl::EqualsIgnoreCase(Abseil(parser.head().header(kName)), "chunked"));
+}
+
 }  // namespace
 
 Http1HeadParser::Outcome Http1HeadParser::Read(std::string* input) {
@@ -131,6 +138,18 @@ bool Http1HeadParser::HasWord(std::string_view name, std::string_view separators
     }
   }
   return false;
+}
+
+Http1HeadParser::Refusal Http1HeadParser::Fault() const {
+  if (!IsRequestTarget(head_.target)) return {400, "400 Bad Request"};
+  // RFC 9112 section 3.2. Of two hosts the whitelist could see the wrong one.
+  const size_t hosts = Count("Host");
+  if (hosts > 1) return {400, "too many Host headers"};
+  if (version_ == 11 && !HasKnownEncoding(*this)) return {501, "Unsupported transfer encoding"};
+  if (hosts == 0 && version_ == 11) return {400, "missing required Host header"};
+  if (!IsHostField(head_.header("Host"))) return {400, "malformed Host header"};
+  if (!head_.header("Expect").empty() && !expects_continue()) return {417, ""};
+  return {};
 }
 
 }  // namespace etcdd::net

@@ -37,6 +37,12 @@ class Http1HeadParser {
   uint64_t content_length() const { return content_length_; }
   bool keep_alive() const;
   bool expects_continue() const { return HasWord("Expect", ", \t", "100-continue"); }
+  // Why the request must be refused. Status 0: it need not.
+  struct Refusal {
+    int status = 0;
+    std::string_view text;
+  };
+  Refusal Fault() const;
 
  private:
   // False: it is malformed.

@@ -6,7 +6,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "boost/beast/http/status.hpp"
-#include "server/base/abseil.h"
 #include "server/net/http1/websocket_session.h"
 
 namespace etcdd::net {
@@ -15,13 +14,6 @@ namespace {
 namespace http = boost::beast::http;
 
 std::string Text(boost::beast::string_view text) { return {text.data(), text.size()}; }
-
-bool HasKnownEncoding(const Http1HeadParser& parser) {
-  constexpr std::string_view kName = "Transfer-Encoding";
-  const size_t encodings = parser.Count(kName);
-  return encodings == 0 ||
-         (encodings == 1 && absl::EqualsIgnoreCase(Abseil(parser.head().header(kName)), "chunked"));
-}
 
 // The form that proxies get, "http://host/path" (RFC 9112 section 3.2.2), is cut down to the path.
 // Returns the host, which overrules the header; empty when the target has none.
@@ -114,6 +106,13 @@ class Http1Session::Exchange final : public Http1Exchange {
     }
   }
 
+  void SetWaitsForOthers() override { waits_for_others_ = true; }
+
+  // How long it may run for a client that may have gone.
+  absl::Duration HalfClosedTimeMax() const {
+    if (waits_for_others_ || endless_) return absl::ZeroDuration();
+    return on_cancel_ && !started_ ? kHalfClosedRequestTimeMax : absl::InfiniteDuration();
+  }
   bool started() const { return started_; }
   bool endless() const { return endless_; }
   bool reads_body() const { return static_cast<bool>(sink_); }
@@ -171,6 +170,7 @@ class Http1Session::Exchange final : public Http1Exchange {
   const Http1Request request_;
   bool started_ = false;
   bool endless_ = false;
+  bool waits_for_others_ = false;
   absl::AnyInvocable<void()> on_writable_;
   absl::AnyInvocable<void()> on_cancel_;
   BodySink sink_;
@@ -264,6 +264,26 @@ void Http1Session::Advance() {
   }
   advancing_ = false;
   CountMemory();
+  if (input_ended_) CloseIfDone();
+}
+
+bool Http1Session::OnEndOfInput() {
+  input_ended_ = true;
+  host_->loop().NextTurn(this);
+  return successor_ == nullptr;
+}
+
+void Http1Session::CloseIfDone() {
+  if (successor_ != nullptr) std::exchange(successor_, nullptr)->OnConnectionLost();
+  if (exchange_ == nullptr) {
+    // Produce goes on with the requests that wait for the client to read.
+    if (input_.empty() || output_.empty()) OnTimeout();
+    return;
+  }
+  const bool is_truncated = in_pieces_ && !body_reader_.done();
+  const absl::Duration due = dispatched_at_ + exchange_->HalfClosedTimeMax();
+  if (is_truncated || due <= host_->loop().now()) return OnTimeout();
+  if (due != absl::InfiniteDuration()) half_close_timer_.Schedule(&host_->loop().timers(), due);
 }
 
 void Http1Session::CountMemory() {
@@ -336,23 +356,8 @@ void Http1Session::OnMalformed(int status, std::string_view text) {
   host_->WantFlush();
 }
 
-Http1Session::Refusal Http1Session::HeaderFault() const {
-  const Http1Request& head = parser_->head();
-  if (!IsRequestTarget(head.target)) return {400, "400 Bad Request"};
-  // RFC 9112 section 3.2. Of two hosts the whitelist could see the wrong one.
-  const size_t hosts = parser_->Count("Host");
-  if (hosts > 1) return {400, "too many Host headers"};
-  if (parser_->version() == 11 && !HasKnownEncoding(*parser_)) {
-    return {501, "Unsupported transfer encoding"};
-  }
-  if (hosts == 0 && parser_->version() == 11) return {400, "missing required Host header"};
-  if (!IsHostField(head.header("Host"))) return {400, "malformed Host header"};
-  if (!head.header("Expect").empty() && !parser_->expects_continue()) return {417, ""};
-  return {};
-}
-
 bool Http1Session::OnHeader() {
-  if (const Refusal refusal = HeaderFault(); refusal.status != 0) {
+  if (const auto refusal = parser_->Fault(); refusal.status != 0) {
     SendError(refusal.status, refusal.text);
     return false;
   }
@@ -439,6 +444,7 @@ void Http1Session::Dispatch() {
   http_1_0_ = parser_->version() == 10;
   head_only_ = request.method == "HEAD";
   write_refused_ = false;
+  dispatched_at_ = host_->loop().now();
   exchange_ = std::make_shared<Exchange>(this, std::move(request));
   const std::shared_ptr<Exchange> exchange = exchange_;
   (*options_->handler)(exchange);
@@ -556,6 +562,7 @@ void Http1Session::OnConnectionLost() {
   closing_ = true;
   request_timer_.Cancel();
   stall_timer_.Cancel();
+  half_close_timer_.Cancel();
   host_->loop().Forget(this);
   input_.clear();
   output_.Clear();

@@ -58,6 +58,7 @@ class Http1Session final : public ProtocolSession, private TurnHook {
     return arriving_.bytes() == 0 ? InputThrottle::Requests::kFew
                                   : InputThrottle::Requests::kArriving;
   }
+  bool OnEndOfInput() override;
   bool finished() const override;
   bool failed() const override { return failed_; }
   void OnConnectionLost() override;
@@ -81,6 +82,8 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   bool MayParse() const;
   // Parses what has arrived; dispatches when a request is complete and none is running.
   void Advance();
+  // After the end of input: closes when no request is left, or when the running one must not wait.
+  void CloseIfDone();
   // These two return false when they need more input.
   bool ParseHeader();
   bool ParseBody();
@@ -88,12 +91,6 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   void OnMalformed(int status, std::string_view text);
   // The header is complete; false when the request was refused.
   bool OnHeader();
-  // What is wrong with the header; no status: nothing.
-  struct Refusal {
-    int status = 0;
-    std::string_view text;
-  };
-  Refusal HeaderFault() const;
   // The rest of the connection belongs to a WebSocket.
   void Upgrade(const Http1BodyRule& rule);
   void DeliverBody();
@@ -133,6 +130,9 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   bool failed_ = false;
   Timer request_timer_;
   Timer stall_timer_;
+  bool input_ended_ = false;
+  absl::Duration dispatched_at_;
+  Timer half_close_timer_{[this] { Advance(); }};
   base::MemoryAccount head_bytes_;
   base::MemoryAccount arriving_;
   base::MemoryAccount unanswered_;

@@ -169,6 +169,9 @@ void Http2Session::StopFeeding(GrpcStream* stream) {
 void Http2Session::ConsumeConnection(size_t bytes) {
   if (held_bytes_ > kHeldBytesHigh || withheld_window_bytes_ > 0) {
     withheld_window_bytes_ += bytes;
+    if (has_leases_ && !window_timer_.scheduled()) {
+      window_timer_.Schedule(&loop().timers(), loop().now() + kKeepAliveDelayMax);
+    }
   } else {
     GiveBackConnection(bytes);
   }

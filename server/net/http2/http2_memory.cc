@@ -43,6 +43,15 @@ bool Http2Session::FitsReserve(RequestKind kind, const RequestHead& head) const 
   return is_short && open < (call ? kReserveCallsMax : kReserveStreamsMax);
 }
 
+bool Http2Session::LacksMemoryFor(size_t request_bytes) const {
+  if (held_bytes_ > kHeldBytesMax) return true;
+  const int64_t unanswered = memory_->unanswered.bytes();
+  // At twice the window, the connections with few requests would wait too.
+  if (host_->reads_for_keepalives()) return unanswered > memory_->RequestWindow() * 3 / 2;
+  // One read may bring many long requests if they are compressed.
+  return request_bytes > kPooledStringBytesMax && unanswered > 4 * memory_->RequestWindow();
+}
+
 void Http2Session::RefuseRequest(int32_t id, bool end_stream, RequestKind kind) {
   closed_.Add(id, end_stream);
   const absl::Status why = memory_->Refuse();

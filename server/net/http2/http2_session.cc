@@ -12,6 +12,14 @@
 #include "server/net/http2/unary_call.h"
 
 namespace etcdd::net {
+namespace {
+
+bool GrantsOrRenewsLease(std::string_view path) {
+  return path.ends_with("/LeaseGrant") || path.ends_with("/LeaseKeepAlive") ||
+         path.ends_with("/lease/grant") || path.ends_with("/lease/keepalive");
+}
+
+}  // namespace
 
 Http2Session::Http2Session(const Http2Options* options, SessionHost* host, OutputPool* outputs,
                            InputThrottle* throttle, const Http1Options* http)
@@ -69,6 +77,7 @@ bool Http2Session::finished() const {
 void Http2Session::OnConnectionLost() {
   failed_ = true;
   input_timer_.Cancel();
+  window_timer_.Cancel();
   drain_timer_.Cancel();
   keepalive_timer_.Cancel();
   replies_timer_.Cancel();
@@ -114,6 +123,7 @@ void Http2Session::OnRequest(int32_t id, bool end_stream,
   const size_t bytes = OpenBytes(what, *head);
   const bool has_room = open_memory_->HasRoom(bytes);
   if (!has_room && !FitsReserve(what, *head)) return RefuseRequest(id, end_stream, what);
+  has_leases_ |= GrantsOrRenewsLease(head->path());
   std::shared_ptr<GrpcStream> stream;
   if (page) {
     stream = std::make_shared<HttpStream>(http_);
@@ -234,7 +244,10 @@ void Http2Session::CountHeld(int64_t requests_change, int64_t replies_change) {
   held_bytes_ = static_cast<size_t>(static_cast<int64_t>(held_bytes_) + change);
   WatchReplies();
   if (change >= 0 || held_bytes_ > kHeldBytesLow || failed_) return;
-  if (withheld_window_bytes_ > 0) GiveBackConnection(std::exchange(withheld_window_bytes_, 0));
+  if (withheld_window_bytes_ > 0) {
+    window_timer_.Cancel();
+    GiveBackConnection(std::exchange(withheld_window_bytes_, 0));
+  }
   ResumeInput();
   host_->WantInput();
 }

@@ -19,6 +19,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -73,6 +74,7 @@ class Http2Session final : public ProtocolSession {
     const bool few = held_requests_.bytes() + assembling_.bytes() < kFewRequestsBytes;
     return few ? InputThrottle::Requests::kFew : InputThrottle::Requests::kComplete;
   }
+  bool has_leases() const override { return has_leases_; }
   bool finished() const override;
   bool failed() const override { return failed_; }
   void OnConnectionLost() override;
@@ -113,6 +115,8 @@ class Http2Session final : public ProtocolSession {
   // Where queues count what they hold; the following decide how this connection goes on.
   base::ClientMemory& memory() { return *memory_; }
   base::MemoryOwner* owner() const { return open_memory_->owner(); }
+  // Whether a complete request of this size must be refused.
+  bool LacksMemoryFor(size_t request_bytes) const;
   // Bytes of unanswered unary requests, and of unsent unary replies up to kShortReplyBytesMax.
   void CountHeld(int64_t requests_change, int64_t replies_change);
   // Of longer ones. They hold up no other request of this client: whoever makes them looks at
@@ -288,6 +292,9 @@ class Http2Session final : public ProtocolSession {
   Timer input_timer_;       // that turn
   size_t owed_window_ = 0;            // dealt with and not yet given back
   size_t withheld_window_bytes_ = 0;  // not given back while too much is held
+  // Keepalives need window too, so a connection with leases gets it back after a while.
+  Timer window_timer_{[this] { GiveBackConnection(std::exchange(withheld_window_bytes_, 0)); }};
+  bool has_leases_ = false;
 
   // Output.
   HeaderEncoder encoder_;

@@ -76,11 +76,7 @@ void UnaryCall::OnEndOfInput() {
     return;
   }
   CountAssembling(0);
-  // One read may bring many long requests if they are compressed.
-  const base::ClientMemory& memory = session_->memory();
-  const bool overruns = request_.size() > kPooledStringBytesMax &&
-                        memory.unanswered.bytes() > 4 * memory.RequestWindow();
-  if (overruns || session_->held_bytes() > kHeldBytesMax) {
+  if (session_->LacksMemoryFor(request_.size())) {
     return Abort(base::ApiError(base::ErrorId::kTooManyRequests));
   }
   SetHeld(request_.size(), 0);

@@ -279,6 +279,8 @@ absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
   SSL_CTX_set_options(raw, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET |
                                SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   SSL_CTX_set_options(raw, kNoCertificateCompression);
+  // A client may half-close without close_notify. HTTP itself detects a truncated request.
+  if (role_ == Role::kServer) SSL_CTX_set_options(raw, SSL_OP_IGNORE_UNEXPECTED_EOF);
   SSL_CTX_set_session_cache_mode(raw, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(raw, 0);
   // Idle connections keep no buffers; busy ones read several records with one system call.
@@ -345,16 +347,13 @@ absl::Status TlsContext::Files::UseKey(SSL_CTX* context) const {
 absl::Status TlsContext::Files::UseCa(base::FileSystem& fs, SSL_CTX* context) {
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
   if (ca_.path.empty()) {
-    // The system's CAs are read once, as in Go. OpenSSL reports no failure to read them, so a
+    // The system's CAs are read once, as in Go. Files that cannot be read are skipped, so a
     // reload could end up with none.
     if (const auto before = state()) {
       SSL_CTX_set1_cert_store(context, SSL_CTX_get_cert_store(before->context.get()));
       return absl::OkStatus();
     }
-    if (SSL_CTX_set_default_verify_file(context) != 1) {
-      return OpensslFailure("cannot use the system's authorities");
-    }
-    LoadSystemDirectories(fs, store);
+    LoadSystemAuthorities(fs, store);
     return absl::OkStatus();
   }
   for (const X509Ptr& each : authorities_) {

@@ -10,12 +10,12 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/pem.h"
+#include "server/base/text/typed_text.h"
 #include "server/net/limits.h"
 #include "server/net/tls/certificate.h"
 
@@ -33,6 +33,14 @@ absl::StatusOr<std::string> ReadWhole(base::FileSystem& fs, const std::string& p
   std::string content;
   ETCDD_RETURN_IF_ERROR(file->ReadAt(0, size, &content));
   return content;
+}
+
+std::vector<base::PemBlock> PemBlocks(const std::string& path, const std::string& content) {
+  if (base::IsUtf16(content) || absl::StrContains(content, "\xef\xbb\xbf-----BEGIN")) {
+    ETCDD_LOG(kWarn, "a byte order mark hides a PEM block, as in etcd; save the file as ASCII",
+              {{"path", path}});
+  }
+  return base::DecodePem(content);
 }
 
 absl::Status Bad(const std::string& path, const std::string& what) {
@@ -69,6 +77,28 @@ std::string SerialBytes(const ASN1_INTEGER* serial) {
 
 constexpr char kCertificate[] = "CERTIFICATE";
 
+// Where Debian's OpenSSL looks, and where Go does.
+constexpr const char* kSystemBundles[] = {"/usr/lib/ssl/cert.pem",
+                                          "/etc/ssl/certs/ca-certificates.crt",
+                                          "/etc/pki/tls/certs/ca-bundle.crt",
+                                          "/etc/ssl/ca-bundle.pem",
+                                          "/etc/pki/tls/cacert.pem",
+                                          "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+                                          "/etc/ssl/cert.pem"};
+constexpr char kSystemDirectories[] = "/usr/lib/ssl/certs:/etc/ssl/certs:/etc/pki/tls/certs";
+
+const char* VariableOr(const char* name, const char* otherwise) {
+  const char* const value = std::getenv(name);
+  return value != nullptr && *value != '\0' ? value : otherwise;
+}
+
+// A file name such as 5ad8a5d6.0 (openssl-rehash(1)).
+bool IsSubjectHash(const std::string& name) {
+  constexpr size_t kHashDigits = 8;
+  return name.find_first_not_of("0123456789abcdef") == kHashDigits &&
+         name.find_last_not_of("0123456789") == kHashDigits && name[kHashDigits] == '.';
+}
+
 bool IsPrivateKey(const base::PemBlock& block) {
   return block.label == "PRIVATE KEY" || absl::EndsWith(block.label, " PRIVATE KEY");
 }
@@ -88,7 +118,7 @@ std::string NothingFound(const std::vector<base::PemBlock>& blocks, const char* 
 absl::StatusOr<std::vector<X509Ptr>> LoadShownCertificates(base::FileSystem& fs,
                                                            const std::string& path) {
   ETCDD_ASSIGN_OR_RETURN(const std::string content, ReadWhole(fs, path));
-  const std::vector<base::PemBlock> blocks = base::DecodePem(content);
+  const std::vector<base::PemBlock> blocks = PemBlocks(path, content);
   std::vector<X509Ptr> all;
   for (const base::PemBlock& block : blocks) {
     if (block.label != kCertificate) continue;
@@ -102,7 +132,7 @@ absl::StatusOr<std::vector<X509Ptr>> LoadShownCertificates(base::FileSystem& fs,
 
 absl::StatusOr<KeyPtr> LoadKey(base::FileSystem& fs, const std::string& path) {
   ETCDD_ASSIGN_OR_RETURN(const std::string content, ReadWhole(fs, path));
-  const std::vector<base::PemBlock> blocks = base::DecodePem(content);
+  const std::vector<base::PemBlock> blocks = PemBlocks(path, content);
   const auto found = std::find_if(blocks.begin(), blocks.end(), IsPrivateKey);
   if (found == blocks.end()) {
     return Bad(path, NothingFound(blocks, "PEM block with type ending in \"PRIVATE KEY\"", "key"));
@@ -146,7 +176,7 @@ absl::StatusOr<CertificateAndKey> LoadCertificateAndKey(base::FileSystem& fs,
 absl::StatusOr<std::vector<X509Ptr>> LoadAuthorities(base::FileSystem& fs,
                                                      const std::string& path) {
   ETCDD_ASSIGN_OR_RETURN(const std::string content, ReadWhole(fs, path));
-  const std::vector<base::PemBlock> blocks = base::DecodePem(content);
+  const std::vector<base::PemBlock> blocks = PemBlocks(path, content);
   if (blocks.empty()) return Bad(path, NothingFound({}, "", "certificate"));
   std::vector<X509Ptr> all;
   for (size_t i = 0; i < blocks.size(); ++i) {
@@ -160,40 +190,40 @@ absl::StatusOr<std::vector<X509Ptr>> LoadAuthorities(base::FileSystem& fs,
   return all;
 }
 
-// Such a directory names each file by the hash of its subject: 5ad8a5d6.0 (openssl-rehash(1)).
-void LoadSystemDirectories(base::FileSystem& fs, X509_STORE* store) {
-  std::set<std::string> known;
-  const STACK_OF(X509_OBJECT)* const objects = X509_STORE_get0_objects(store);
-  // The linked OpenSSL knows only Debian's path. These are RHEL's, SUSE's and that of most others.
-  for (const char* bundle : {"/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
-                             "/etc/ssl/certs/ca-certificates.crt"}) {
-    if (sk_X509_OBJECT_num(objects) > 0 || std::getenv(X509_get_default_cert_file_env())) break;
-    X509_STORE_load_file(store, bundle);
-  }
-  for (int i = 0; i < sk_X509_OBJECT_num(objects); ++i) {
-    X509* const certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
-    if (certificate == nullptr) continue;
-    known.insert(absl::StrFormat("%08x", X509_subject_name_hash(certificate)));
-  }
-  const char* const chosen = std::getenv(X509_get_default_cert_dir_env());
-  const std::vector<std::string> directories = absl::StrSplit(
-      chosen != nullptr ? chosen : X509_get_default_cert_dir(), ':', absl::SkipEmpty());
-  constexpr size_t kHashDigits = 8;
-  for (const std::string& directory : directories) {
-    for (const std::string& name : fs.List(directory).value_or(std::vector<std::string>())) {
-      const bool is_hashed = name.find_first_not_of("0123456789abcdef") == kHashDigits &&
-                             name.find_last_not_of("0123456789") == kHashDigits &&
-                             name[kHashDigits] == '.';
-      if (!is_hashed || known.contains(name.substr(0, kHashDigits))) continue;
-      X509_STORE_load_file(store, base::JoinPath(directory, name).c_str());
+void LoadSystemAuthorities(base::FileSystem& fs, X509_STORE* store) {
+  // Most CAs are in several files, and parsing one takes longer than reading it.
+  std::set<std::string> seen;
+  const auto load = [&](const std::string& path, bool is_for_openssl) {
+    const std::string text = ReadWhole(fs, path).value_or("");
+    for (const base::PemBlock& block : base::DecodePem(base::WithoutByteOrderMark(text))) {
+      // Other files with OpenSSL's TRUSTED CERTIFICATE blocks list distrusted CAs too.
+      const bool counts =
+          is_for_openssl ? block.label.ends_with(kCertificate) : block.label == kCertificate;
+      if (!counts || !seen.insert(block.bytes).second) continue;
+      const auto certificate = Parse<X509Ptr>(block.bytes, d2i_X509_AUX);
+      if (certificate != nullptr) X509_STORE_add_cert(store, certificate.get());
+    }
+  };
+  if (const char* const chosen = VariableOr("SSL_CERT_FILE", nullptr)) {
+    load(chosen, true);
+  } else {
+    for (const char* bundle : kSystemBundles) {
+      if (seen.empty()) load(bundle, true);
     }
   }
-  ERR_clear_error();  // a file that cannot be read is not trusted
+  const std::vector<std::string> directories =
+      absl::StrSplit(VariableOr("SSL_CERT_DIR", kSystemDirectories), ':', absl::SkipEmpty());
+  for (const std::string& directory : directories) {
+    for (const std::string& name : fs.List(directory).value_or(std::vector<std::string>())) {
+      load(base::JoinPath(directory, name), IsSubjectHash(name));
+    }
+  }
+  ERR_clear_error();
 }
 
 absl::StatusOr<RevokedSerials> LoadRevokedSerials(base::FileSystem& fs, const std::string& path) {
   ETCDD_ASSIGN_OR_RETURN(const std::string content, ReadWhole(fs, path));
-  std::vector<base::PemBlock> blocks = base::DecodePem(content);
+  std::vector<base::PemBlock> blocks = PemBlocks(path, content);
   if (blocks.empty()) blocks.push_back({"DER", content});
   std::vector<CrlPtr> lists;
   for (const base::PemBlock& block : blocks) {

@@ -43,10 +43,9 @@ absl::StatusOr<CertificateAndKey> LoadCertificateAndKey(base::FileSystem& fs,
 // none, or anything else.
 absl::StatusOr<std::vector<X509Ptr>> LoadAuthorities(base::FileSystem& fs, const std::string& path);
 
-// Adds the system's directories of authorities (SSL_CERT_DIR), but for subjects that `store` has.
-// Left to OpenSSL, they would be read in the middle of a handshake. An empty `store` first gets the
-// distribution's CA bundle, unless SSL_CERT_FILE is set.
-void LoadSystemDirectories(base::FileSystem& fs, X509_STORE* store);
+// Adds the system's CAs as Go does: the first bundle that exists (or SSL_CERT_FILE), and every file
+// in the system's directories (or SSL_CERT_DIR). Skips what it cannot read.
+void LoadSystemAuthorities(base::FileSystem& fs, X509_STORE* store);
 
 // The serial numbers, as bytes, which the lists in the file revoke; PEM or DER.
 using RevokedSerials = std::set<std::string, std::less<>>;

@@ -22,10 +22,12 @@ class InputThrottleTest : public ::testing::Test {
     Client(InputThrottleTest* t, InputThrottle::Requests r) : test(t), requests(r) {}
     ~Client() { test->throttle_.Remove(this); }
     void OnInputThrottle() override { Read(); }
+    bool has_leases() const override { return leases; }
     void Read() { reads += test->throttle_.MayRead(requests, this) ? 1 : 0; }
     InputThrottleTest* const test;
     const InputThrottle::Requests requests;
     int reads = 0;
+    bool leases = false;
   };
 
   InputThrottleTest() { memory_.requests_bytes_max = 1000; }
@@ -130,6 +132,24 @@ TEST_F(InputThrottleTest, NobodyWaitsForEver) {
   busy.Read();  // once, and waits anew
   Pass(absl::Seconds(1));
   EXPECT_EQ(busy.reads, 1);
+}
+
+TEST_F(InputThrottleTest, AConnectionWithLeasesIsReadOnAfterAShortWait) {
+  memory_.unanswered.Set(1000);
+  Client plain(this, InputThrottle::Requests::kComplete);
+  Client renewing(this, InputThrottle::Requests::kComplete);
+  renewing.leases = true;
+  plain.Read();
+  renewing.Read();
+  EXPECT_EQ(renewing.reads, 0);
+  Pass(kKeepAliveDelayMax);
+  renewing.Read();
+  EXPECT_EQ(plain.reads, 0);
+  EXPECT_EQ(renewing.reads, 2);
+  EXPECT_TRUE(renewing.is_overdue());
+  memory_.unanswered.Set(0);
+  renewing.Read();
+  EXPECT_FALSE(renewing.is_overdue());
 }
 
 TEST_F(InputThrottleTest, WhoLeavesIsForgotten) {

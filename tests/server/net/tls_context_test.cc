@@ -133,19 +133,16 @@ TEST_F(TlsContextTest, ANewAuthorityIsTrustedAndTheOldOneIsNot) {
 }
 
 TEST_F(TlsContextTest, TheSystemsDirectoryIsReadBeforeTheHandshake) {
-  const auto authorities = LoadAuthorities(*fs_, File("ca.pem", ca_.certificate()));
-  ASSERT_TRUE(authorities.ok());
+  ASSERT_EQ(::mkdir(PathOf("system").c_str(), 0700), 0);
+  const std::string authority = File("system/any-name", ca_.certificate());
   client_config_.trusted_ca_file.clear();
   Use(ca_.Issue(CertificateRequest()), "renewed", &client_config_);
-  ASSERT_EQ(::setenv("SSL_CERT_DIR", PathOf("").c_str(), 1), 0);
   MakeContexts();
-  EXPECT_FALSE(Connect().both_ready()) << "only a file with a hashed name counts";
-  const std::string hashed =
-      File(absl::StrFormat("%08x.0", X509_subject_name_hash(authorities->front().get())),
-           ca_.certificate());
+  EXPECT_FALSE(Connect().both_ready());
+  ASSERT_EQ(::setenv("SSL_CERT_DIR", PathOf("system").c_str(), 1), 0);
   MakeContexts();
   ::unsetenv("SSL_CERT_DIR");
-  ASSERT_TRUE(fs_->RemoveFile(hashed).ok());
+  ASSERT_TRUE(fs_->RemoveFile(authority).ok());
   EXPECT_TRUE(Connect().both_ready());
   Use(ca_.Issue(CertificateRequest()), "renewed", &client_config_);
   EXPECT_TRUE(Connect().both_ready()) << "a reload keeps the system's CAs";

@@ -26,6 +26,8 @@ endfunction()
 
 # The checker that chaos_test trusts; no process.
 etcdd_e2e_test(NAME history_test TIMEOUT 60)
+# That a failure keeps its logs and data.
+etcdd_e2e_test(NAME evidence_test TIMEOUT 120)
 # That a report of a sanitizer fails its test.
 etcdd_e2e_test(NAME sanitizers_test TIMEOUT 300 LABELS tsan)
 
@@ -38,6 +40,7 @@ etcdd_e2e_test(NAME etcdctl_matrix_test TIMEOUT 300 LABELS long)
 etcdd_e2e_test(NAME etcdctl_test TIMEOUT 180)
 etcdd_e2e_test(NAME front_door_test TIMEOUT 180)
 etcdd_e2e_test(NAME gateway_test TIMEOUT 180)
+etcdd_e2e_test(NAME half_close_test TIMEOUT 180)
 etcdd_e2e_test(NAME hostile_client_test TIMEOUT 180)
 etcdd_e2e_test(NAME http_test TIMEOUT 180)
 etcdd_e2e_test(NAME lease_test TIMEOUT 180)
@@ -57,6 +60,7 @@ etcdd_e2e_test(NAME auth_test TIMEOUT 180)
 etcdd_e2e_test(NAME certificate_rules_test TIMEOUT 180)
 etcdd_e2e_test(NAME lagging_member_test TIMEOUT 180)
 etcdd_e2e_test(NAME pem_files_test TIMEOUT 180)
+etcdd_e2e_test(NAME secrets_test TIMEOUT 180)
 etcdd_e2e_test(NAME tls_rotation_test TIMEOUT 180)
 
 # usage/
@@ -80,6 +84,7 @@ etcdd_e2e_test(NAME leader_change_test TIMEOUT 200)
 etcdd_e2e_test(NAME stop_during_snapshot_test TIMEOUT 200)
 etcdd_e2e_test(NAME no_majority_test TIMEOUT 180 LABELS long)
 etcdd_e2e_test(NAME partition_test TIMEOUT 200 LABELS long)
+etcdd_e2e_test(NAME peer_names_test TIMEOUT 180)
 etcdd_e2e_test(NAME srv_test TIMEOUT 120)
 
 # storage/
@@ -145,6 +150,7 @@ etcdd_e2e_test(NAME host_namespace_test TIMEOUT 300)
 etcdd_e2e_test(NAME lifecycle_test TIMEOUT 180)
 etcdd_e2e_test(NAME monitoring_test TIMEOUT 60)
 etcdd_e2e_test(NAME operation_test TIMEOUT 120)
+etcdd_e2e_test(NAME repeated_flags_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME stalled_files_test TIMEOUT 180)
 etcdd_e2e_test(NAME threads_test TIMEOUT 900 LABELS long tsan)
 etcdd_e2e_test(NAME messages_test TIMEOUT 180)
@@ -162,6 +168,7 @@ etcdd_e2e_test(NAME migrate_cluster_test TIMEOUT 120)
 etcdd_e2e_test(NAME mixed_chaos_test TIMEOUT 900 LABELS long
                WITH test_killed_and_paused test_in_place_after_kills)
 etcdd_e2e_test(NAME mixed_cluster_test TIMEOUT 1800 LABELS long)
+etcdd_e2e_test(NAME mixed_encodings_test TIMEOUT 1800 LABELS long WITH 3.5 3.6 3.7)
 etcdd_e2e_test(NAME mixed_leader_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME mixed_log_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME mixed_requests_test TIMEOUT 1800 LABELS long)
@@ -206,6 +213,7 @@ etcdd_e2e_test(NAME volumes_page_test TIMEOUT 900 LABELS long)
 # packaging/
 etcdd_e2e_test(NAME compose_test TIMEOUT 1200 LABELS docker)
 etcdd_e2e_test(NAME disaster_test TIMEOUT 1200 LABELS docker)
+etcdd_e2e_test(NAME hardening_test TIMEOUT 120)
 etcdd_e2e_test(NAME image_test TIMEOUT 1200 LABELS docker)
 etcdd_e2e_test(NAME install_test TIMEOUT 60)
 etcdd_e2e_test(NAME lintian_test TIMEOUT 600 LABELS long)

@@ -13,16 +13,32 @@ import sys
 import unittest
 from pathlib import Path
 
-from harness import sanitizers
-
 HERE = Path(__file__).resolve().parent
 BUILD = HERE.parents[1] / "build" / "release"
+sys.path[0] = str(HERE / "harness")
+
+import evidence  # noqa: E402
+import member  # noqa: E402
+import sanitizers  # noqa: E402
+
+
+def begin(name):
+    evidence.begin(name)
+    member.alternate_io_threads(name)
 
 
 class Result(unittest.TextTestResult):
-    """Prints the lines that tests/report reads."""
+    """Prints the lines that tests/report reads, and keeps the evidence of failures."""
 
     passed = 0
+
+    def startTest(self, test):
+        begin(test.id().removeprefix("__main__."))
+        super().startTest(test)
+
+    def _exc_info_to_string(self, err, test):
+        """unittest calls it for each kind of failure, before the cleanups remove the members."""
+        return super()._exc_info_to_string(err, test) + evidence.keep(err[1])
 
     def addSuccess(self, test):
         super().addSuccess(test)
@@ -57,11 +73,18 @@ def main():
     # No program under test may ask the machine's metadata service or its container's agent.
     os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONTAINER_CREDENTIALS_FULL_URI="",
                       AWS_CONTAINER_CREDENTIALS_RELATIVE_URI="")
-    sys.path[:1] = [str(script.resolve().parent), str(HERE / "harness")]
+    sys.path.insert(0, str(script.resolve().parent))
     sys.argv = sys.argv[1:]
     unittest.TextTestRunner.resultclass = Result
+    begin(script.stem)
     with sanitizers.reports_fail():
-        runpy.run_path(str(script.resolve()), run_name="__main__")
+        try:
+            runpy.run_path(str(script.resolve()), run_name="__main__")
+        except Exception as error:
+            print(evidence.keep(error), file=sys.stderr)
+            raise
+        finally:
+            evidence.begin(None)
 
 
 if __name__ == "__main__":

@@ -4,12 +4,14 @@ import pathlib
 import socket
 import subprocess
 import tempfile
+import time
 
 import api
 import certificates
 import member
 import own_network
 import syscall_filter
+from http_pages import fetch, metric
 from proxies import ProxyTest
 
 BOTH = ["127.0.0.1", "::1"]
@@ -83,6 +85,17 @@ class NetworkTest(ProxyTest):
             line = m.wait_for_log("rejected connection on peer endpoint")
         self.assertRegex(line["remote-addr"], r"^127\.0\.0\.1:\d+$")
 
+    def test_the_system_cas_of_other_distributions(self):
+        authority = certificates.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        certificate, key = authority.issue("peer")
+        for path in ("pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "pki/tls/certs/company.crt",
+                     "ssl/cert.pem", "ssl/certs/company.pem"):
+            prefix = after_mounts("mount -t tmpfs none /etc; mount -t tmpfs none /usr/lib/ssl;"
+                                  f"install -D {authority.ca} /etc/{path};"
+                                  "export SSL_CERT_FILE= SSL_CERT_DIR=")
+            self.pair("127.0.0.1", "127.0.0.1", "--peer-cert-file", certificate, "--peer-key-file",
+                      key, prefix=prefix, scheme="https").stop()
+
     def test_peer_urls_with_a_zone(self):
         self.add_address("fe80::1/64")
         self.pair("[fe80::1%25lo]", "[::]")
@@ -104,6 +117,12 @@ class MountsTest(ProxyTest):
         m = self.member(prefix=after_mounts("mount -t tmpfs none /sys; mount -t tmpfs none /proc"))
         self.check_serves(m)
         self.assertGreater(m.wait_for_log("memory that this member may use")["limit-bytes"], 0)
+
+    def test_the_start_time_needs_no_boot_time(self):
+        before = time.time()
+        m = self.member(prefix=after_mounts("mount --bind /dev/null /proc/stat")).start()
+        start = metric(fetch(m.port, "/metrics")[2], "process_start_time_seconds")
+        self.assertTrue(before - 1 <= start <= time.time() + 1, start)
 
     def test_a_file_system_that_reports_no_size(self):
         m = self.member()

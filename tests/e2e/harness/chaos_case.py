@@ -5,6 +5,7 @@ import sys
 
 import case
 import chaos
+import evidence
 
 SLOW = "--slow" in sys.argv
 # Short, so that elections cost little; long enough for a busy machine.
@@ -22,6 +23,7 @@ class ChaosCase(case.ProcessesTest):
         self.rng = random.Random(self.seed)
         cluster = self.started(size, *TICKS, *args, **options)
         load = chaos.Load(cluster.members, self.seed)
+        evidence.note(lambda: "\n".join(map(repr, load.ops())))
         self.addCleanup(load.__exit__)
         load.__enter__()
         load.progress(20)

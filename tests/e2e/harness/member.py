@@ -6,6 +6,7 @@ Every member has a fresh temporary directory and a free port of its own, both go
 import contextlib
 import fcntl
 import functools
+import itertools
 import json
 import os
 import random
@@ -13,8 +14,12 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
+import zlib
+
+import evidence
 
 # The machine that runs the tests may be busy; nothing that is right takes this long.
 PATIENCE_SECONDS = 60
@@ -95,6 +100,17 @@ def await_log_threads(pid):
             time.sleep(0.001)
 
 
+_io_threads = itertools.repeat(False)
+
+
+def alternate_io_threads(test_name):
+    """From here on, every other member has an I/O thread, which is the default from four CPUs on.
+    The name decides whether the first one has, so a test gets the same when it runs alone."""
+    global _io_threads
+    first = zlib.crc32(test_name.encode()) % 2 == 0
+    _io_threads = itertools.cycle((first, not first))
+
+
 class Member:
     """One etcdd process and its data directory.
 
@@ -121,6 +137,7 @@ class Member:
         self.program = program or etcdd_binary()
         self.prefix = list(prefix)
         self.environment = {}  # more variables
+        self.has_io_thread = next(_io_threads)
         self.process = None
         self.clients = []  # api.Client; they connect anew when a restarted member serves
         self._served_by = None
@@ -130,7 +147,9 @@ class Member:
 
     def command(self):
         url = f"{self.client_scheme}://{self.endpoint}"
-        return self.prefix + [self.program, "--data-dir", self.data_dir,
+        is_ours = os.path.basename(self.program) == "etcdd"
+        threads = ["--io-threads=1"] if self.has_io_thread and is_ours else []
+        return self.prefix + [self.program, "--data-dir", self.data_dir, *threads,
                               "--listen-client-urls", url, "--advertise-client-urls", url,
                               "--listen-peer-urls",
                               f"{self.peer_scheme}://{self.host}:{self.peer_port}",
@@ -140,6 +159,8 @@ class Member:
         """Starts the process without waiting for anything. Its log begins anew."""
         assert not self.alive(), "runs already"
         popen.setdefault("env", {**os.environ, **self.environment})
+        evidence.save_log(self)
+        evidence.members.add(self)
         with open(self.log_path, "wb") as log:
             self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=log, **popen)
@@ -206,6 +227,11 @@ class Member:
         if self.alive():
             self.process.send_signal(signal.SIGCONT)
             self.kill()
+        if self in evidence.members:
+            evidence.members.discard(self)
+            evidence.save_log(self)
+            if sys.exc_info()[0]:  # a failure is leaving the member's `with` block
+                evidence.save_data(self)
         shutil.rmtree(self.scratch, ignore_errors=True)
 
     def __enter__(self):

@@ -187,12 +187,12 @@ def option(name, default):
     return int(sys.argv[sys.argv.index(name) + 1]) if name in sys.argv else default
 
 
-def main(*cases):
+def main(*cases, once=()):
     """Runs the cases, or the tests that the command line names, with the releases that it names
-    ("3.5", "3.5.16"), or with etcd 3.7."""
+    ("3.5", "3.5.16"), or with etcd 3.7. `once`: tests that need no such release."""
     wanted = [argument for argument in sys.argv[1:] if argument.startswith("3.")] or ["3.7"]
     only = [argument for argument in sys.argv[1:] if argument.startswith("test_")]
-    suite = unittest.TestSuite()
+    suite = unittest.TestSuite(once)
     for named in wanted:
         release = _NEWEST.get(named, named)
         program(release)

@@ -18,6 +18,7 @@ import random
 import sys
 import time
 
+import evidence
 import member
 import mixed_case
 import mixed_requests
@@ -94,6 +95,7 @@ class MixedRequestsTest(MixedCase):
     def note(self, text):
         text = f"{time.monotonic() - self.begun:.2f} {text}"
         self.last.append(text)
+        evidence.note(text)
         if _TRACE:
             print(text, flush=True)
 

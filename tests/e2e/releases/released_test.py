@@ -50,10 +50,12 @@ class DirectoriesTest(SampleCase):
 
 
 class FeaturesTest(SampleCase):
-    """A member of d82ae20 with a full quota, an encrypted archive and an audit log."""
+    """A member with a full quota, an encrypted archive and an audit log."""
+
+    commit = "d82ae20"
 
     def setUp(self):
-        self.folder, expected = self.unpack("d82ae20-features")
+        self.folder, expected = self.unpack(f"{self.commit}-features")
         self.states = {int(revision): state for revision, state in expected["states"].items()}
         self.last = max(self.states)
         self.full_prefix = expected["full_prefix"]
@@ -123,6 +125,10 @@ class FeaturesTest(SampleCase):
         again = self.restored(revision)
         self.check_member(again, revision)
         self.assertEqual(self.client(again).value(b"after"), b"the upgrade")
+
+
+class FeaturesOfRelease100Test(FeaturesTest):
+    commit = "a89db85f"
 
 
 if __name__ == "__main__":

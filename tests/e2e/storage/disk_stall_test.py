@@ -106,6 +106,29 @@ class DiskStallTest(ProcessesTest):
         self.assertEqual(client.value(b"k"), b"committed")
         self.same_hashes(members)
 
+    def test_keepalives_pass_the_writes_that_wait_on_their_connection(self):
+        # The puts wait for stream window, for the socket, and for the connection's window.
+        for limit_mib, count, size in (256, 200, 100_000), (128, 4000, 4000), (4096, 600, 100_000):
+            with self.subTest(limit_mib=limit_mib):
+                # With this election timeout, no put times out before the keepalives do.
+                (m,) = self.start(1, "--memory-limit-bytes", str(limit_mib << 20),
+                                  "--heartbeat-interval", "100", "--election-timeout", "30000")
+                client = self.clients[m]
+                request = api.LeaseKeepAliveRequest(ID=client.grant(600).ID)
+                keepalives = api.Stream(client.LeaseKeepAlive, timeout=25)
+                with self.disks[m].stall("sync *.wal"):
+                    put, puts = api.PutRequest(key=b"k", value=bytes(size)), []
+                    for _ in range(20):
+                        puts += [client.Put.future(put, timeout=90) for _ in range(count // 20)]
+                        keepalives.send(request)
+                        self.assertEqual(next(keepalives).TTL, 600)
+                    self.assertEqual(page(m, "/livez")[0], 200)
+                keepalives.cancel()
+                refusals = [each.details() for each in puts if each.exception()]
+                self.assertLessEqual(set(refusals), {"etcdserver: too many requests"})
+                self.assertEqual(client.get(b"k").kvs[0].version, count - len(refusals))
+                m.stop()
+
     def test_a_stalled_follower_renews_at_an_older_leader_after_a_change_of_users(self):
         follower, *older = self.start(3)
         follower.terminate()

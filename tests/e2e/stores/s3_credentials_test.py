@@ -68,7 +68,7 @@ class RolesTest(MockTest):
         self.server.web_token = "the next token"
         self.server.fail("list", error(400, "ExpiredToken"))
         self.assert_error(store.call("check", "read"), "PERMISSION_DENIED", "IdentityToken: ***")
-        self.token.write_text(self.server.web_token)
+        self.token.write_text(f"\ufeff{self.server.web_token}\r\n\r\n", "utf-8")
         self.assert_ok(store.call("check", "read"))
 
     def test_a_role_is_asked_for_once_and_again_when_it_is_called_expired(self):

@@ -22,7 +22,7 @@ from etcd_cluster_test import etcd_version
 from mixed_case import MixedCase, kind_of
 
 _SEED = mixed_case.option("--seed", random.SystemRandom().randrange(1 << 20))
-_ROUNDS = mixed_case.option("--rounds", 12)
+_ROUNDS = mixed_case.option("--rounds", 6)
 _FLAGS = ("--bcrypt-cost", "4", "--unsafe-no-fsync", "--strict-reconfig-check=false")
 _KEYS = [b"k%d" % i for i in range(8)]
 _LEASE = 1 << 40

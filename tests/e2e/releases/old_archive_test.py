@@ -1,4 +1,4 @@
-"""The archive across an upgrade from d82ae20, a rollback and a second upgrade."""
+"""The archive across an upgrade, a rollback and a second upgrade."""
 
 import os
 import pathlib
@@ -19,6 +19,14 @@ class OldArchiveTest(ArchiveTest):
         self.until("the upload", lambda: any(
             span["to"]["revision"] >= revision
             for timeline in self.timelines() for span in timeline["restorable"]))
+
+    def test_the_timeline_of_release_1_0_0_goes_on(self):
+        one = self.member("--backup-url", self.url)
+        self.folder.joinpath(".unfinished").mkdir(parents=True)
+        for number, program in enumerate([released.program("a89db85f"), one.program] * 2):
+            self.run_and_put(one, program, b"%d" % number)
+        self.assertEqual(len(self.timelines()), 1)
+        self.assertEqual(self.hash_of(self.restore_file())[1], 5)
 
     def test_the_newest_timeline_goes_on_beside_one_without_a_key(self):
         one = self.member("--backup-url", self.url)

@@ -53,6 +53,7 @@ class FeaturesTest(SampleCase):
     """A member with a full quota, an encrypted archive and an audit log."""
 
     commit = "d82ae20"
+    detects_copy = False
 
     def setUp(self):
         self.folder, expected = self.unpack(f"{self.commit}-features")
@@ -75,10 +76,10 @@ class FeaturesTest(SampleCase):
                          self.full_prefix.encode() + b"more", b"")
         self.assertEqual(m.errors(), [])
 
-    def restored(self, revision):
+    def restored(self, revision, *flags):
         data_dir = self.path(f"restored-{revision}")
         self.utl("backup", "restore", self.url, "--key-file", self.key, "--revision", str(revision),
-                 "--keep-revision", "--data-dir", data_dir)
+                 "--keep-revision", "--data-dir", data_dir, *flags)
         return self.member(data_dir=data_dir).start()
 
     def test_the_directory(self):
@@ -113,22 +114,27 @@ class FeaturesTest(SampleCase):
         revision = self.client(m).put(b"after", b"the upgrade").header.revision
 
         def shipped():
-            [timeline] = json.loads(self.utl("backup", "list", self.url, "-w", "json"))["timelines"]
-            return [(span["from"]["revision"], span["to"]["revision"])
-                    for span in timeline["restorable"]] == [(1, revision)]
-        self.until("the archive has the put", shipped)
+            found = json.loads(self.utl("backup", "list", self.url, "-w", "json"))["timelines"]
+            return any(span["to"]["revision"] == revision
+                       for span in found[-1]["restorable"]) and found
+        timelines = self.until("the archive has the put", shipped)
+        self.assertEqual(len(timelines), 1 + self.detects_copy)
+        self.assertEqual([(span["from"]["revision"], span["to"]["revision"])
+                          for span in timelines[0]["restorable"]],
+                         [(1, self.last if self.detects_copy else revision)])
         self.assertEqual(m.errors(), [])
         self.assertEqual(m.terminate(), 0)
 
         self.assertIn("whole: seq 1 to ", self.utl(*verify))
         self.assertIn('"keys":["after"]', self.audit_log.read_text("utf-8"))
-        again = self.restored(revision)
+        again = self.restored(revision, "--timeline", timelines[-1]["name"])
         self.check_member(again, revision)
         self.assertEqual(self.client(again).value(b"after"), b"the upgrade")
 
 
 class FeaturesOfRelease100Test(FeaturesTest):
     commit = "a89db85f"
+    detects_copy = True  # so the unpacked directory begins a timeline
 
 
 if __name__ == "__main__":

@@ -107,7 +107,11 @@ bool GatewayStream::WriteLine(absl::StatusOr<std::string> line) {
     Finish(line.status());
     return false;
   }
-  if (!std::exchange(started_, true)) exchange_->StartStream(OkAnswer({}));
+  if (!std::exchange(started_, true)) {
+    net::Http1Response head = OkAnswer({});
+    head.ends_by_itself = !method().ends_with("/Watch") && !method().ends_with("/Observe");
+    exchange_->StartStream(std::move(head));
+  }
   return exchange_->Write(*std::move(line));
 }
 

@@ -56,7 +56,7 @@ class ProtocolSession {
   // False while more input would only grow memory.
   virtual bool wants_input() const = 0;
   virtual InputThrottle::Requests requests() const = 0;
-  // Whether the client has granted or renewed a lease on this connection.
+  // Whether the client has renewed a lease on this connection.
   virtual bool has_leases() const { return false; }
   // The client sends no more; may be called again. False: the connection is to be closed at once.
   virtual bool OnEndOfInput() { return false; }

@@ -49,7 +49,7 @@ inline constexpr size_t kGatheredBytesMax = 8 << 20;
 // Events of one response, and their encoding, which all who get them share.
 struct WatchEvents {
   const etcdserverpb::WatchResponse& response;
-  std::vector<base::Bytes> encoded;
+  std::vector<EncodedEvents> encoded;
 };
 
 // One watch of one client.

@@ -27,9 +27,9 @@ bool ParseWatchResponse(std::string_view message, const KeySpace& space,
   return true;
 }
 
-std::vector<base::Bytes> EncodeEvents(const etcdserverpb::WatchResponse& response, int64_t revision,
-                                      bool fragment) {
-  std::vector<base::Bytes> pieces;
+std::vector<EncodedEvents> EncodeEvents(const etcdserverpb::WatchResponse& response,
+                                        int64_t revision, bool fragment) {
+  std::vector<EncodedEvents> pieces;
   std::string piece;
   std::string text;
   for (const mvccpb::Event& event : response.events()) {
@@ -37,13 +37,13 @@ std::vector<base::Bytes> EncodeEvents(const etcdserverpb::WatchResponse& respons
     event.SerializeToString(&text);
     const bool may_cut = fragment || event.kv().mod_revision() != revision;
     if (may_cut && !piece.empty() && piece.size() + text.size() >= kFragmentBytes) {
-      pieces.push_back(base::Bytes::Copy(piece));
+      pieces.push_back({base::Bytes::Copy(piece), revision});
       piece.clear();
     }
     revision = event.kv().mod_revision();
     base::AppendBytesField(etcdserverpb::WatchResponse::kEventsFieldNumber, text, &piece);
   }
-  pieces.push_back(base::Bytes::Copy(piece));
+  pieces.push_back({base::Bytes::Copy(piece), revision});
   return pieces;
 }
 

@@ -39,10 +39,14 @@ etcdserverpb::WatchRequest CreateRequest(const WatchSpec& spec, int64_t start_re
 bool ParseWatchResponse(std::string_view message, const KeySpace& space,
                         etcdserverpb::WatchResponse* response);
 
+struct EncodedEvents {
+  base::Bytes fields;
+  int64_t last_revision = 0;
+};
 // The events from `revision` on, as the fields of one response or more. Members of etcd answer with
 // a thousand revisions of history at once, more than many clients take: between revisions they are
 // cut for everybody, within one only with `fragment`.
-std::vector<base::Bytes> EncodeEvents(const etcdserverpb::WatchResponse& response, int64_t revision,
-                                      bool fragment);
+std::vector<EncodedEvents> EncodeEvents(const etcdserverpb::WatchResponse& response,
+                                        int64_t revision, bool fragment);
 
 }  // namespace etcdd::proxy

@@ -86,11 +86,15 @@ class WatchService::Session final : public JoinedWatches::Client,
 
   // `encoded` are events of `response`.
   void Push(const ClientWatch& watch, const WatchResponse& response,
-            const std::vector<base::Bytes>& encoded) {
+            const std::vector<EncodedEvents>& encoded) {
     WatchResponse head = Head(response.header(), watch.id);
-    for (const base::Bytes& piece : encoded) {
-      head.set_fragment(&piece == &encoded.back() ? response.fragment() : watch.spec.fragment);
-      stream_->Push(head.SerializeAsString(), piece);
+    for (const EncodedEvents& piece : encoded) {
+      const bool is_last = &piece == &encoded.back();
+      head.set_fragment(is_last ? response.fragment() : watch.spec.fragment);
+      // A client may resume after the header's revision.
+      head.mutable_header()->set_revision(is_last || head.fragment() ? response.header().revision()
+                                                                     : piece.last_revision);
+      stream_->Push(head.SerializeAsString(), piece.fields);
     }
   }
 

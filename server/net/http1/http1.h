@@ -55,6 +55,8 @@ struct Http1Response {
   // For StartStream: the chunks are one text that the handler holds ready. A stopping server waits
   // for its end, and a WebSocket sends it as one message.
   bool finite = false;
+  // For StartStream: the stream has an end, like a snapshot. A half-close does not cancel it.
+  bool ends_by_itself = false;
 };
 
 // How the body of a request reaches its handler; decided when the header has arrived.

@@ -51,6 +51,7 @@ class Http1Session::Exchange final : public Http1Exchange {
     if (session_ == nullptr || started_) return;
     started_ = true;
     endless_ = !head.finite;
+    waits_for_others_ = endless_ && !head.ends_by_itself;
     session_->SendHead(head, true);
     session_->host_->WantFlush();
   }
@@ -110,7 +111,7 @@ class Http1Session::Exchange final : public Http1Exchange {
 
   // How long it may run for a client that may have gone.
   absl::Duration HalfClosedTimeMax() const {
-    if (waits_for_others_ || endless_) return absl::ZeroDuration();
+    if (waits_for_others_) return absl::ZeroDuration();
     return on_cancel_ && !started_ ? kHalfClosedRequestTimeMax : absl::InfiniteDuration();
   }
   bool started() const { return started_; }

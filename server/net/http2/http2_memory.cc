@@ -14,6 +14,8 @@ namespace {
 constexpr size_t kBytesPerStreamSlot = 17;
 // A client that reads gets its refusals long before there are so many.
 constexpr size_t kUnreadRefusalsMax = 256;
+// Most reads are this small. The memory for open calls limits their number.
+constexpr size_t kTinyRequestBytesMax = 256;
 
 }  // namespace
 
@@ -47,7 +49,9 @@ bool Http2Session::LacksMemoryFor(size_t request_bytes) const {
   if (held_bytes_ > kHeldBytesMax) return true;
   const int64_t unanswered = memory_->unanswered.bytes();
   // At twice the window, the connections with few requests would wait too.
-  if (host_->reads_for_keepalives()) return unanswered > memory_->RequestWindow() * 3 / 2;
+  if (host_->reads_for_keepalives()) {
+    return request_bytes > kTinyRequestBytesMax && unanswered > memory_->RequestWindow() * 3 / 2;
+  }
   // One read may bring many long requests if they are compressed.
   return request_bytes > kPooledStringBytesMax && unanswered > 4 * memory_->RequestWindow();
 }

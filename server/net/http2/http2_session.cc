@@ -12,14 +12,6 @@
 #include "server/net/http2/unary_call.h"
 
 namespace etcdd::net {
-namespace {
-
-bool GrantsOrRenewsLease(std::string_view path) {
-  return path.ends_with("/LeaseGrant") || path.ends_with("/LeaseKeepAlive") ||
-         path.ends_with("/lease/grant") || path.ends_with("/lease/keepalive");
-}
-
-}  // namespace
 
 Http2Session::Http2Session(const Http2Options* options, SessionHost* host, OutputPool* outputs,
                            InputThrottle* throttle, const Http1Options* http)
@@ -123,7 +115,7 @@ void Http2Session::OnRequest(int32_t id, bool end_stream,
   const size_t bytes = OpenBytes(what, *head);
   const bool has_room = open_memory_->HasRoom(bytes);
   if (!has_room && !FitsReserve(what, *head)) return RefuseRequest(id, end_stream, what);
-  has_leases_ |= GrantsOrRenewsLease(head->path());
+  has_leases_ |= head->path().ends_with(page ? "/lease/keepalive" : "/LeaseKeepAlive");
   std::shared_ptr<GrpcStream> stream;
   if (page) {
     stream = std::make_shared<HttpStream>(http_);

@@ -102,6 +102,9 @@ void HttpStream::OnEndOfInput() {
   if (finish_set_) return;
   if (rule_.in_pieces) return DeliverWaiting();
   CountAssembling(0);
+  if (session_->LacksMemoryFor(request_.body.size())) {
+    return Refuse(429, "etcdserver: too many requests");
+  }
   SetHeld(request_.body.size());
   (*options_->handler)(Self());
 }

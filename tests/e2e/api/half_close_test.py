@@ -61,6 +61,9 @@ class HalfCloseTest(case.ClusterTest):
         request = post("kv/range", key="AA==", range_end="AA==").replace(b"/1.1", b"/1.0")
         body = json.loads(answer_to(request, self.m.port).partition(b"\r\n\r\n")[2])
         self.assertEqual([len(base64.b64decode(kv["value"])) for kv in body["kvs"]], [1 << 20] * 8)
+        snapshot = answer_to(post("maintenance/snapshot"), self.m.port)
+        self.assertGreater(len(snapshot), 8 << 20)
+        self.assertEqual(snapshot[-7:], b"\r\n0\r\n\r\n")
 
     def test_what_cannot_finish_is_cancelled(self):
         for request in get("/version"), post("kv/put", key="aw=="), post("lease/keepalive", ID=7):

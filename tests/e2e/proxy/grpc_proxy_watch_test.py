@@ -48,6 +48,19 @@ class ProxyWatchTest(ProxyTest):
                     return event.kv.mod_revision
         return None
 
+    def test_no_header_of_a_backlog_covers_a_later_event(self):
+        self.begin()
+        for size in (1, 1_100_000) * 3:
+            last = self.put(b"k%d" % size, bytes(size))
+        create = {"key": b"k", "range_end": b"l", "start_revision": 2, "prev_kv": True}
+        for address in self.running.endpoint, self.front.address:
+            stream, covered = self.stream(create, address=address), 1
+            while covered < last:
+                reply = next(stream)
+                self.assertEqual([event.kv.mod_revision for event in reply.events],
+                                 list(range(covered + 1, reply.header.revision + 1)))
+                covered = reply.header.revision
+
     # --- compactions
 
     def test_a_quiet_watch_of_a_slow_client_outlives_a_compaction(self):

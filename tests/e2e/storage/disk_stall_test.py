@@ -116,13 +116,15 @@ class DiskStallTest(ProcessesTest):
                 client = self.clients[m]
                 request = api.LeaseKeepAliveRequest(ID=client.grant(600).ID)
                 keepalives = api.Stream(client.LeaseKeepAlive, timeout=25)
+                keepalives.send(request)
+                next(keepalives)
                 with self.disks[m].stall("sync *.wal"):
                     put, puts = api.PutRequest(key=b"k", value=bytes(size)), []
                     for _ in range(20):
                         puts += [client.Put.future(put, timeout=90) for _ in range(count // 20)]
                         keepalives.send(request)
                         self.assertEqual(next(keepalives).TTL, 600)
-                    self.assertEqual(page(m, "/livez")[0], 200)
+                    self.expect_answers(m)
                 keepalives.cancel()
                 refusals = [each.details() for each in puts if each.exception()]
                 self.assertLessEqual(set(refusals), {"etcdserver: too many requests"})

@@ -168,6 +168,12 @@ Metrics::Metric& Metrics::FindOrAdd(Type type, std::string_view name, std::strin
   return *metric;
 }
 
+void Metrics::Remove(Labels labels) {
+  std::sort(labels.begin(), labels.end());
+  absl::MutexLock lock(&mutex_);
+  for (const auto& [name, family] : families_) family->metrics.erase(labels);
+}
+
 std::string Metrics::TextPage() const {
   // Each function gives its lines once the lock is released. The text beside it follows them.
   std::vector<std::pair<std::function<std::string()>, std::string>> pieces(1);

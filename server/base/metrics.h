@@ -109,6 +109,9 @@ class Metrics {
   void AddGaugeFamily(std::string_view name, std::string_view help, ReadSamples read);
   void AddCounterFamily(std::string_view name, std::string_view help, ReadSamples read);
 
+  // Removes the metrics with exactly these labels from all families. Their handles become invalid.
+  void Remove(Labels labels);
+
   // All families by name, metrics of a family by labels, in Prometheus's text format 0.0.4.
   std::string TextPage() const;
 

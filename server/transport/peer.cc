@@ -51,7 +51,7 @@ void Peer::Stop() {
     // Raft waits for the fate of each snapshot.
     context_->Post([context = context_, id = id_] { context->events->OnSnapshotSent(id, false); });
   }
-  if (active_since_) metrics_.active->Add(-1);
+  if (active_since_) metrics_->active->Add(-1);
   active_since_.reset();
   if (started_ && role_ == Role::kPeer) {
     ETCDD_LOG(kInfo, "stopped remote peer", {{"remote-peer-id", base::LogId(id_)}});
@@ -101,7 +101,7 @@ void Peer::Send(raft::Message message) {
     drop_logged_ = false;
     return;
   }
-  metrics_.sent_failures->Add();
+  metrics_->sent_failures->Add();
   OnLost();
   if (std::exchange(drop_logged_, true)) return;
   ETCDD_LOG(kWarn, "dropped internal Raft message since sending buffer is full",
@@ -149,15 +149,15 @@ void Peer::Attach(StreamKind kind, std::shared_ptr<net::Http1Exchange> exchange)
 void Peer::OnActive() {
   if (active_since_ || stopped_ || role_ == Role::kRemote) return;
   active_since_ = context_->loop->now();
-  metrics_.active->Add(1);
+  metrics_->active->Add(1);
   ETCDD_LOG(kInfo, "peer became active", {{"peer-id", base::LogId(id_)}});
 }
 
 void Peer::OnInactive(const absl::Status& why) {
   if (!active_since_) return;
   active_since_.reset();
-  metrics_.active->Add(-1);
-  metrics_.disconnected->Add();
+  metrics_->active->Add(-1);
+  metrics_->disconnected->Add();
   ETCDD_LOG(kWarn, "peer became inactive (message send to peer failed)",
             {{"peer-id", base::LogId(id_)}, base::LogField(why)});
 }
@@ -182,7 +182,7 @@ bool Peer::OnReceived(raft::Message message) {
   const bool acceptable = message.to == context_->self.id && !raft::IsLocalMessage(message.type) &&
                           message.type != raft::MessageType::kSnap;
   if (!acceptable) {
-    metrics_.received_failures->Add();
+    metrics_->received_failures->Add();
     return true;
   }
   context_->events->OnMessage(std::move(message));

@@ -55,7 +55,7 @@ class Peer final : private PeerHost {
 
  private:
   raft::NodeId id() const override { return id_; }
-  const PeerMetrics::OfPeer& metrics() const override { return metrics_; }
+  const PeerMetrics::OfPeer& metrics() const override { return *metrics_; }
   std::string PickUrl() const override;
   void OnUrlFailed(const std::string& url) override;
   void OnWrongPeer(const std::string& url, const membership::PeerIdentity& sender,
@@ -76,7 +76,7 @@ class Peer final : private PeerHost {
   Context* const context_;
   const raft::NodeId id_;
   const Role role_;
-  const PeerMetrics::OfPeer& metrics_;
+  const std::shared_ptr<const PeerMetrics::OfPeer> metrics_;
   std::vector<std::string> urls_;
   size_t picked_ = 0;  // index into urls_
   std::optional<absl::Duration> active_since_;

@@ -149,7 +149,7 @@ void PeerHttp::ServeMessage(net::Http1Exchange& exchange) {
     }
     return exchange.Respond(Refusal(self, 412, "to field mismatch"));
   }
-  transport_->metrics().of(message->from).received_bytes->Add(request.body.size());
+  transport_->metrics().of(message->from)->received_bytes->Add(request.body.size());
   net::Http1Response done;
   done.status = 204;
   done.headers = AnswerHeaders(self);

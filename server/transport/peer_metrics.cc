@@ -13,12 +13,18 @@ void PeerMetrics::CountUndecodable(const std::string& remote) {
   metrics_->AddCounter(kReceiveFailures, kReceiveFailuresHelp, {{"From", host}}).Add();
 }
 
-const PeerMetrics::OfPeer& PeerMetrics::of(raft::NodeId id) {
+std::shared_ptr<const PeerMetrics::OfPeer> PeerMetrics::of(raft::NodeId id) {
   if (const auto found = peers_.find(id); found != peers_.end()) return found->second;
+  std::erase_if(peers_, [this](const auto& entry) {
+    const auto& former = entry.second;
+    if (former.use_count() > 1) return false;
+    for (const auto& labels : {former->both, former->from, former->to}) metrics_->Remove(labels);
+    return true;
+  });
   const std::string name = base::LogId(id);
   const OfPeer peer{
       *metrics_, {{"Local", self_}, {"Remote", name}}, {{"From", name}}, {{"To", name}}};
-  return peers_.emplace(id, peer).first->second;
+  return peers_.emplace(id, std::make_shared<const OfPeer>(peer)).first->second;
 }
 
 }  // namespace etcdd::transport

@@ -4,6 +4,7 @@
 //
 // Confined to one strand.
 
+#include <memory>
 #include <string>
 #include <unordered_map>
 
@@ -66,15 +67,16 @@ class PeerMetrics {
 
   // `metrics` must outlive this.
   PeerMetrics(base::Metrics* metrics, raft::NodeId self);
-  // The same object for the same id, for ever.
-  const OfPeer& of(raft::NodeId id);
+  // The series of an id stay while somebody holds the result, and then until a new id appears. So
+  // former members do not add up.
+  std::shared_ptr<const OfPeer> of(raft::NodeId id);
   // A request whose sender cannot be told from its content, by address.
   void CountUndecodable(const std::string& remote);
 
  private:
   base::Metrics* const metrics_;
   const std::string self_;
-  std::unordered_map<raft::NodeId, OfPeer> peers_;
+  std::unordered_map<raft::NodeId, std::shared_ptr<const OfPeer>> peers_;
 };
 
 }  // namespace etcdd::transport

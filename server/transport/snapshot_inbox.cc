@@ -38,8 +38,8 @@ class SnapshotInbox::Arrival final : public std::enable_shared_from_this<Arrival
                {"remote-snapshot-sender-id", base::LogId(from())},
                {"bytes", received_},
                {"error", text}});
-    context.metrics->of(from()).snapshot_receive_failures->Add();
-    context.metrics->of(from()).received_failures->Add();
+    context.metrics->of(from())->snapshot_receive_failures->Add();
+    context.metrics->of(from())->received_failures->Add();
     const auto self = End();
     DropSink();
     if (exchange_ != nullptr) {
@@ -53,7 +53,7 @@ class SnapshotInbox::Arrival final : public std::enable_shared_from_this<Arrival
   // Out of the inbox; the result keeps this object while its caller still runs.
   std::shared_ptr<Arrival> End() {
     const auto self = shared_from_this();
-    if (sink_open_) inbox_->context_->metrics->of(from()).snapshots_receiving->Add(-1);
+    if (sink_open_) metrics_->snapshots_receiving->Add(-1);
     std::exchange(inbox_, nullptr)->arrivals_.erase(self);
     return self;
   }
@@ -135,7 +135,8 @@ class SnapshotInbox::Arrival final : public std::enable_shared_from_this<Arrival
     }
     sink_ = *std::move(sink);
     sink_open_ = true;
-    context.metrics->of(from()).snapshots_receiving->Add(1);
+    metrics_ = context.metrics->of(from());
+    metrics_->snapshots_receiving->Add(1);
     ETCDD_LOG(kInfo, "receiving database snapshot",
               {{"local-member-id", base::LogId(context.self.id)},
                {"remote-snapshot-sender-id", base::LogId(from())},
@@ -168,7 +169,7 @@ class SnapshotInbox::Arrival final : public std::enable_shared_from_this<Arrival
     if (inbox_ == nullptr) return;
     if (!status.ok()) return Refuse(500, std::string(status.message()));
     Context& context = *inbox_->context_;
-    const PeerMetrics::OfPeer& metrics = context.metrics->of(from());
+    const PeerMetrics::OfPeer& metrics = *metrics_;
     const absl::Duration took = loop_->now() - started_;
     ETCDD_LOG(kInfo, "received and saved database snapshot",
               {{"local-member-id", base::LogId(context.self.id)},
@@ -199,6 +200,7 @@ class SnapshotInbox::Arrival final : public std::enable_shared_from_this<Arrival
   std::optional<uint64_t> length_;
   std::optional<raft::Message> message_;
   bool sink_open_ = false;
+  std::shared_ptr<const PeerMetrics::OfPeer> metrics_;  // of the sender, once the sink is open
   bool committing_ = false;
   size_t waiting_ = 0;      // bytes on their way to the disk
   uint64_t received_ = 0;

@@ -161,7 +161,7 @@ class PartsTest : public QuestionsTest {
   }
   PeerMetrics peer_metrics_{&net_.metrics, 1};
   Context context_;
-  PlainHost host_{url(), peer_metrics_.of(2)};
+  PlainHost host_{url(), *peer_metrics_.of(2)};
 };
 
 TEST_F(PartsTest, TheProberMeasuresClockAndRoundTrip) {

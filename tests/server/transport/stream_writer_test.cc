@@ -71,7 +71,7 @@ class StreamWriterTest : public ::testing::Test, private PeerHost {
   void OnLost() override { ++lost_; }
   bool OnReceived(raft::Message) override { return true; }
 
-  const PeerMetrics::OfPeer& of_peer_ = peer_metrics_.of(2);
+  const PeerMetrics::OfPeer& of_peer_ = *peer_metrics_.of(2);
 };
 
 TEST_F(StreamWriterTest, SignsOfLifeAtOnceAndThenThreeInFiveSeconds) {

@@ -46,6 +46,17 @@ absl::Status CutTornTail(base::FileSystem& fs, Segment& segment, uint64_t valid_
   return absl::OkStatus();
 }
 
+// A copy that CutTornTail has made stays as long as its segment.
+absl::Status RemoveOldCopies(base::FileSystem& fs, const std::string& dir) {
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs.List(dir));
+  for (const std::string& name : names) {
+    if (name.ends_with(".wal")) break;  // the names are sorted
+    if (!name.ends_with(".wal.broken")) continue;
+    ETCDD_RETURN_IF_ERROR(fs.RemoveFile(base::JoinPath(dir, name)));
+  }
+  return absl::OkStatus();
+}
+
 // Locks the segments, replays them and cuts a torn tail.
 absl::StatusOr<Replayed> ReplayAndRepair(base::FileSystem& fs, const Options& options,
                                          const std::string& dir, const SnapshotRecord& start,
@@ -266,6 +277,7 @@ absl::Status PurgeSegments(base::FileSystem& fs, const std::string& dir, size_t 
     ETCDD_LOG(kInfo, "purged", {{"path", path}});
     purged = true;
   }
+  ETCDD_RETURN_IF_ERROR(RemoveOldCopies(fs, dir));
   return purged ? fs.SyncDir(dir) : absl::OkStatus();
 }
 

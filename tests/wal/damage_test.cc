@@ -127,6 +127,17 @@ TEST_F(DamageTest, AMissingSectorAtTheEndIsCutAndKeptAside) {
   EXPECT_EQ(base::ReadFile(fs_, kFirstSegment)->size(), segment_bytes_) << "reserved again";
 }
 
+TEST_F(DamageTest, TheCopyOfATornSegmentIsPurgedWithIt) {
+  SetContent(content_.substr(0, content_.size() / kSectorBytes * kSectorBytes), segment_bytes_);
+  ASSERT_EQ(Reopen(), absl::OkStatus());
+  ASSERT_EQ(PurgeSegments(fs_, kDir, 1), absl::OkStatus());
+  EXPECT_THAT(Segments(), Contains(kBrokenName));
+  const std::string next = std::string(kDir) + "/0000000000000001-0000000000000009.wal";
+  ASSERT_EQ(fs_.Rename(kFirstSegment, next), absl::OkStatus());
+  ASSERT_EQ(PurgeSegments(fs_, kDir, 1), absl::OkStatus());
+  EXPECT_THAT(Segments(), Not(Contains(kBrokenName)));
+}
+
 TEST_F(DamageTest, LeftoversBehindAMissingSectorDoNotComeBack) {
   // The middle sector of three unsynced ones never reached the disk, the third one did.
   ASSERT_GT(content_.size(), 2 * kSectorBytes + 100);

@@ -14,7 +14,7 @@ etcdd_library(NAME etcdd_rocks_backend
           rocks_manifest.cc rocks_manifest.h rocks_options.cc rocks_options.h rocks_part.cc
           rocks_part.h rocks_read_places.cc rocks_read_places.h rocks_reads.cc rocks_reads.h
           rocks_sealed_files.cc rocks_sealed_files.h rocks_status.h rocks_rescue.cc
-          rocks_hints.cc rocks_hints.h
+          rocks_hints.cc rocks_hints.h rocks_space.cc rocks_space.h
   HEADERS rocks_backend.h rocks_rescue.h
   DEPENDS etcdd_backend
   PRIVATE_DEPENDS etcdd_base absl::str_format absl::strings absl::synchronization

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -131,17 +132,25 @@ class Backend {
   virtual absl::Status Flush() = 0;
 
   // Drops the storage of deleted records of the key bucket up to and including `end` soon, in the
-  // background. A hint after a compaction.
-  virtual void CompactHint(std::string_view key_bucket_end) = 0;
+  // background. A hint after a compaction. The backend leaves garbage that is expensive to remove,
+  // unless it takes the size above `size_goal_bytes` or the disk is short of space.
+  virtual void CompactHint(std::string_view key_bucket_end, uint64_t size_goal_bytes) = 0;
+  // The same for deleted records of the bucket kIndex.
+  virtual void CompactIndexHint() {}
 
-  // Gives back what a hint leaves because the work would be too much, and runs `done` on any thread
-  // once that and the work hinted so far are finished: SizeBytes has fallen then.
-  virtual void WhenCompacted(base::Task done) = 0;
+  // Removes all garbage of the hints so far from the files, and then runs `done` on any thread:
+  // SizeBytes has fallen then. ResourceExhausted: the disk has no room for that work.
+  using Compacted = absl::AnyInvocable<void(absl::Status)>;
+  virtual void WhenCompacted(Compacted done) = 0;
+  // Whether the removal of garbage waits for free disk space. It resumes by itself.
+  virtual bool AwaitsDiskSpace() const { return false; }
 
   // Bytes allocated on disk (memtables included), and the part of it that holds live data, by
   // estimate. For Status, quota and metrics (MAINT-020, KV-080).
   virtual uint64_t SizeBytes() const = 0;
   virtual uint64_t SizeInUseBytes() const = 0;
+  // The part of both that the files of the bucket kIndex take.
+  virtual uint64_t IndexBytes() const { return 0; }
 
   // What the backend holds in memory: for reads, and because it is not on disk yet.
   virtual uint64_t MemoryBytes() const { return 0; }
@@ -174,10 +183,13 @@ class ForwardingBackend : public Backend {
   }
   std::unique_ptr<View> NewView() const override { return backend_->NewView(); }
   absl::Status Flush() override { return backend_->Flush(); }
-  void CompactHint(std::string_view key_bucket_end) override {
-    backend_->CompactHint(key_bucket_end);
+  void CompactHint(std::string_view key_bucket_end, uint64_t size_goal_bytes) override {
+    backend_->CompactHint(key_bucket_end, size_goal_bytes);
   }
-  void WhenCompacted(base::Task done) override { backend_->WhenCompacted(std::move(done)); }
+  void CompactIndexHint() override { backend_->CompactIndexHint(); }
+  void WhenCompacted(Compacted done) override { backend_->WhenCompacted(std::move(done)); }
+  bool AwaitsDiskSpace() const override { return backend_->AwaitsDiskSpace(); }
+  uint64_t IndexBytes() const override { return backend_->IndexBytes(); }
   uint64_t SizeBytes() const override { return backend_->SizeBytes(); }
   uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
   uint64_t MemoryBytes() const override { return backend_->MemoryBytes(); }

@@ -8,6 +8,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "mvcc/backend/rocks_compaction.h"
 #include "mvcc/backend/rocks_directory.h"
@@ -16,9 +17,11 @@
 #include "mvcc/backend/rocks_held_files.h"
 #include "mvcc/backend/rocks_hints.h"
 #include "mvcc/backend/rocks_loader.h"
+#include "mvcc/backend/rocks_manifest.h"
 #include "mvcc/backend/rocks_options.h"
 #include "mvcc/backend/rocks_read_places.h"
 #include "mvcc/backend/rocks_reads.h"
+#include "mvcc/backend/rocks_space.h"
 #include "mvcc/backend/rocks_status.h"
 #include "rocksdb/cache.h"
 #include "rocksdb/db.h"
@@ -106,8 +109,11 @@ class Health : public rocksdb::EventListener {
     failed_.store(true, std::memory_order_release);
     return status_;
   }
-  void OnBackgroundError(rocksdb::BackgroundErrorReason /*reason*/,
-                         rocksdb::Status* status) override {
+  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
+    if (reason == rocksdb::BackgroundErrorReason::kCompaction && status->IsNoSpace()) {
+      *status = rocksdb::Status::OK();  // its input is untouched, so the database goes on
+      return;
+    }
     // The thread that read what is damaged calls this.
     const absl::Status failure = Fail(ReadStatus("backend background work failed", *status));
     ETCDD_LOG(kError, "storage background work failed",
@@ -120,11 +126,38 @@ class Health : public rocksdb::EventListener {
   absl::Status status_ ABSL_GUARDED_BY(mu_);
 };
 
+// What the files of the other family take, apart from the bucket kIndex. Measuring may read them,
+// so RocksDB's threads do it.
+class SmallBuckets : public rocksdb::EventListener {
+ public:
+  void Measure(rocksdb::DB* db) {
+    constexpr char kIndex = static_cast<char>(Bucket::kIndex);
+    constexpr char kBounds[] = {kIndex, kIndex + 1, kBucketIdEnd};
+    const rocksdb::Range ranges[] = {{{}, {kBounds, 1}}, {{kBounds + 1, 1}, {kBounds + 2, 1}}};
+    const absl::MutexLock lock(&mu_);
+    uint64_t bytes[2] = {};
+    if (db->GetApproximateSizes(ranges, 2, bytes).ok()) bytes_.store(bytes[0] + bytes[1]);
+  }
+  uint64_t bytes() const { return bytes_.load(); }
+
+  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& job) override {
+    if (job.cf_id == kOtherFamilyId) Measure(db);
+  }
+  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override {
+    if (job.cf_id == kOtherFamilyId) Measure(db);
+  }
+
+ private:
+  absl::Mutex mu_;  // the newest measurement is stored last
+  std::atomic<uint64_t> bytes_ = 0;
+};
+
 class RocksBackend : public Backend {
  public:
   RocksBackend(std::unique_ptr<RocksDisk> disk, std::unique_ptr<rocksdb::DB> db, Families families,
                std::shared_ptr<rocksdb::WriteBufferManager> memtables,
                std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<Health> health,
+               std::shared_ptr<RocksSpace> space, std::shared_ptr<SmallBuckets> small_buckets,
                bool keeps_tables)
       : disk_(std::move(disk)),
         db_(std::move(db)),
@@ -132,9 +165,12 @@ class RocksBackend : public Backend {
         memtables_(std::move(memtables)),
         cache_(std::move(cache)),
         health_(std::move(health)),
+        space_(std::move(space)),
+        small_buckets_(std::move(small_buckets)),
         keeps_tables_(keeps_tables),
         hints_(std::make_unique<RocksHints>(db_.get(),
                                             std::bind_front(&RocksBackend::RunCompaction, this))) {
+    small_buckets_->Measure(db_.get());
     RefreshSize();
   }
 
@@ -213,22 +249,27 @@ class RocksBackend : public Backend {
     return health_->Get();
   }
 
-  void CompactHint(std::string_view key_bucket_end) override { hints_->Add(key_bucket_end); }
-  void WhenCompacted(base::Task done) override { hints_->WhenCompacted(std::move(done)); }
+  void CompactHint(std::string_view key_bucket_end, uint64_t size_goal_bytes) override {
+    space_->TryAgain();  // with more records deleted, a step writes less
+    if (!key_bucket_end.empty()) hints_->Add(key_bucket_end, size_goal_bytes);
+  }
+  void CompactIndexHint() override { hints_->Add({}, UINT64_MAX); }
+  void WhenCompacted(Compacted done) override { hints_->WhenCompacted(std::move(done)); }
+  bool AwaitsDiskSpace() const override { return cleanup_waits_.load() || space_->IsShort(); }
 
   uint64_t SizeBytes() const override {
     const uint64_t measured = measured_bytes_.load() + unmeasured_bytes_.load();
     uint64_t high = high_water_bytes_.load();
     while (high < measured && !high_water_bytes_.compare_exchange_weak(high, measured)) {
     }
-    return std::max(high, measured);
+    return std::max(high, measured) + IndexBytes();
   }
 
   uint64_t SizeInUseBytes() const override {
-    const uint64_t live = Property(rocksdb::DB::Properties::kEstimateLiveDataSize) +
-                          Property(rocksdb::DB::Properties::kCurSizeAllMemTables);
-    return std::min(live, SizeBytes());
+    const uint64_t bytes = measured_bytes_.load() + unmeasured_bytes_.load();
+    return bytes - std::min(bytes, blob_garbage_bytes_.load()) + IndexBytes();
   }
+  uint64_t IndexBytes() const override { return index_bytes_.load(); }
 
   uint64_t MemoryBytes() const override {
     uint64_t cache = 0;  // of both families
@@ -265,35 +306,44 @@ class RocksBackend : public Backend {
     int files = 0;
     (void)db_->GetProperty(family, rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
     return memtables >= kWaitingMemtablesMax ||
-           (absl::SimpleAtoi(text, &files) && files >= level0_files_max);
+           (absl::SimpleAtoi(text, &files) && files >= level0_files_max && !space_->IsShort());
   }
 
   void RefreshSize() {
     (void)SizeBytes();  // raises the high-water mark to what was counted so far
-    const uint64_t bytes = Property(rocksdb::DB::Properties::kLiveSstFilesSize) +
-                           Property(rocksdb::DB::Properties::kLiveBlobFileSize) +
+    uint64_t keys = 0;
+    uint64_t others = 0;
+    (void)db_->GetIntProperty(families_.key, rocksdb::DB::Properties::kLiveSstFilesSize, &keys);
+    (void)db_->GetIntProperty(families_.other, rocksdb::DB::Properties::kLiveSstFilesSize, &others);
+    const uint64_t small = std::min(others, small_buckets_->bytes());
+    const uint64_t bytes = keys + small + Property(rocksdb::DB::Properties::kLiveBlobFileSize) +
                            Property(rocksdb::DB::Properties::kCurSizeAllMemTables);
+    blob_garbage_bytes_.store(Property(rocksdb::DB::Properties::kLiveBlobFileGarbageSize));
+    index_bytes_.store(others - small);
     unmeasured_bytes_.store(0);
     measured_bytes_.store(bytes);
   }
 
   // On the thread of `hints_`.
-  void RunCompaction(std::string_view end, bool thorough, bool again) {
-    if (stop_compaction_.load() || !health_->Get().ok()) return;
+  absl::Status RunCompaction(const Cleanup& cleanup) {
+    ETCDD_RETURN_IF_ERROR(health_->Get());
+    if (stop_compaction_.load()) return absl::CancelledError("the database is closed");
     const rocksdb::Status status =
-        CompactKeys(db_.get(), families_, end, thorough, again, &stop_compaction_);
-    if (!status.ok()) {
-      // Nothing is lost; a fault of the disk reaches the listener as well.
-      if (!stop_compaction_.load()) {
-        ETCDD_LOG(kWarn, "storage compaction failed", {{"error", status.ToString()}});
-      }
-      return;
-    }
-    // A file of deletions that overlaps no other was only moved down. The end of a snapshot makes
-    // RocksDB write such files anew.
-    db_->ReleaseSnapshot(db_->GetSnapshot());
+        RemoveGarbage(db_.get(), families_, *space_, cleanup, &stop_compaction_);
     RefreshSize();
     high_water_bytes_.store(measured_bytes_.load());
+    absl::Status result = ToStatus("cannot remove the database's garbage", status);
+    if (status.IsNoSpace()) {
+      result = absl::ResourceExhaustedError(absl::StrCat(
+          "not enough free disk space to remove the database's garbage; make room on the disk of ",
+          db_->GetName(), ", or enlarge it"));
+    }
+    const bool is_repeated = cleanup_waits_.exchange(status.IsNoSpace()) && status.IsNoSpace();
+    // Nothing is lost; a fault of the disk reaches the listener as well.
+    if (!result.ok() && !is_repeated && !stop_compaction_.load()) {
+      ETCDD_LOG(kWarn, "storage compaction failed", {base::LogField(result)});
+    }
+    return result;
   }
 
   // Fixed after construction.
@@ -303,13 +353,18 @@ class RocksBackend : public Backend {
   const std::shared_ptr<rocksdb::WriteBufferManager> memtables_;
   const std::shared_ptr<rocksdb::Cache> cache_;
   const std::shared_ptr<Health> health_;
+  const std::shared_ptr<RocksSpace> space_;
+  const std::shared_ptr<SmallBuckets> small_buckets_;
   std::atomic<bool> keeps_tables_;
 
   // What RocksDB said when last asked, what was written since, and the largest sum seen since the
-  // last ordered compaction.
+  // last ordered compaction. All three leave out the files of the index.
   std::atomic<uint64_t> measured_bytes_ = 0;
   std::atomic<uint64_t> unmeasured_bytes_ = 0;
   mutable std::atomic<uint64_t> high_water_bytes_ = 0;
+  std::atomic<uint64_t> index_bytes_ = 0;
+  std::atomic<uint64_t> blob_garbage_bytes_ = 0;
+  std::atomic<bool> cleanup_waits_ = false;  // for disk space
   // When RocksDB was last asked. A memtable holds many times what is written in between.
   std::atomic<bool> full_ = false;
 
@@ -330,13 +385,17 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& dir
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
     const std::string& directory, const BackendMemory& memory,
     const std::shared_ptr<base::HeldPaths>& held) {
-  auto disk = std::make_unique<RocksDisk>(HeldFiles(held), directory);
+  const std::shared_ptr<rocksdb::FileSystem> files = HeldFiles(held);
+  auto disk = std::make_unique<RocksDisk>(files, directory);
   rocksdb::Env* const env = disk->env();
   ETCDD_ASSIGN_OR_RETURN(const bool exists, LookAtDirectory(env, directory));
   ETCDD_RETURN_IF_ERROR(CheckSpaceToOpen(env, exists ? directory : ParentOf(directory)));
   TakeFromOthers(*held, directory);
   auto health = std::make_shared<Health>();
   rocksdb::DBOptions db_options = MakeDbOptions(memory, health);
+  auto space = std::make_shared<RocksSpace>(files, directory, db_options.write_buffer_manager);
+  auto small_buckets = std::make_shared<SmallBuckets>();
+  db_options.listeners.insert(db_options.listeners.end(), {space, small_buckets});
   db_options.env = env;
   db_options.create_if_missing = !exists;
   bool torn = false;
@@ -364,7 +423,8 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   const Families families{handles[0], handles[1]};
   auto backend = std::make_unique<RocksBackend>(
       std::move(disk), std::unique_ptr<rocksdb::DB>(db), families, db_options.write_buffer_manager,
-      family_options.cache, std::move(health), keeps_tables);
+      family_options.cache, std::move(health), std::move(space), std::move(small_buckets),
+      keeps_tables);
   ETCDD_RETURN_IF_ERROR(CheckBlobFiles(db, families));
   ETCDD_RETURN_IF_ERROR(CheckFormat(db, families, directory));
   if (!exists) ETCDD_RETURN_IF_ERROR(SyncParent(env, directory));

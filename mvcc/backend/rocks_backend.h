@@ -21,11 +21,12 @@ namespace etcdd::mvcc {
 //   Internal            anything else the system said (permissions, no space, ...)
 //
 // The backend's Flush and Write fail for good after the first failure, be it theirs or that of a
-// background flush or compaction. The destructor stops background work and, when healthy, flushes.
+// background flush or compaction. A compaction that lacks disk space only waits.
+// The destructor stops background work and, when healthy, flushes.
 //
 // SizeBytes is an estimate: files plus memory not yet flushed, and it grows with every write, small
 // ones too; it does not go down by itself, only when a compaction ordered by CompactHint has
-// finished (etcd's database file shrinks only when defragmented; quota rules rely on that).
+// finished (etcd's database file shrinks only when defragmented).
 // SizeInUseBytes never exceeds it.
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& directory,
                                                           const BackendMemory& memory);

@@ -98,10 +98,17 @@ absl::StatusOr<bool> IsManifestTorn(rocksdb::Env* env, const std::string& direct
     return damaged("its file CURRENT names no manifest");
   }
   name.pop_back();
-  std::string manifest;
-  status = rocksdb::ReadFileToString(env, absl::StrCat(directory, "/", name), &manifest);
+  // In pieces: release 1.0.0 lets a manifest grow to 1 GiB.
+  std::unique_ptr<rocksdb::SequentialFile> file;
+  status = env->NewSequentialFile(absl::StrCat(directory, "/", name), &file, {});
+  std::string buffer;
+  const std::optional<ManifestDamage> damage = FindDamage([&](size_t bytes) {
+    buffer.resize(bytes);
+    rocksdb::Slice piece;
+    if (status.ok()) status = file->Read(bytes, &piece, buffer.data());
+    return std::string_view(piece.data(), piece.size());
+  });
   if (!status.ok()) return damaged("its file CURRENT names ", name, ": ", status.ToString());
-  const std::optional<ManifestDamage> damage = FindDamage(manifest);
   if (!damage || damage->torn) return damage.has_value();
   return damaged(name, " has a wrong checksum at offset ", damage->offset);
 }

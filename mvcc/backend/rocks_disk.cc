@@ -1,8 +1,9 @@
 #include "mvcc/backend/rocks_disk.h"
 
+#include <string_view>
 #include <utility>
 
-#include "absl/strings/match.h"
+#include "mvcc/backend/rocks_space.h"
 #include "rocksdb/file_system.h"
 
 namespace etcdd::mvcc {
@@ -13,13 +14,19 @@ using rocksdb::IOStatus;
 
 class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  File(std::unique_ptr<rocksdb::FSWritableFile> file, RocksDisk* disk, bool is_manifest)
-      : FSWritableFileOwnerWrapper(std::move(file)), disk_(disk), is_manifest_(is_manifest) {}
+  File(std::unique_ptr<rocksdb::FSWritableFile> file, RocksDisk* disk, std::string_view name)
+      : FSWritableFileOwnerWrapper(std::move(file)),
+        disk_(disk),
+        is_manifest_(name.starts_with("MANIFEST-")),
+        has_records_(name.ends_with(".sst") || name.ends_with(".blob")) {}
 
   IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
                   IODebugContext* debug) override {
     if (is_manifest_) {
       if (IOStatus status = disk_->BeforeManifestWrite(); !status.ok()) return status;
+    } else if (has_records_) {
+      IOStatus status = disk_->Timed([&] { return RocksSpace::BeforeWrite(data.size()); });
+      if (!status.ok()) return status;
     }
     return disk_->Timed([&] { return target()->Append(data, options, debug); });
   }
@@ -42,6 +49,7 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
  private:
   RocksDisk* const disk_;
   const bool is_manifest_;
+  const bool has_records_;
 };
 
 class RocksDisk::ReadFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
@@ -92,8 +100,7 @@ class RocksDisk::Files final : public rocksdb::FileSystemWrapper {
     IOStatus status =
         disk_->Timed([&] { return target()->NewWritableFile(path, options, file, debug); });
     if (!status.ok()) return status;
-    const bool is_manifest = absl::StartsWith(path.substr(path.rfind('/') + 1), "MANIFEST-");
-    *file = std::make_unique<File>(std::move(*file), disk_, is_manifest);
+    *file = std::make_unique<File>(std::move(*file), disk_, path.substr(path.rfind('/') + 1));
     return status;
   }
   IOStatus NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,

@@ -11,6 +11,7 @@ namespace {
 
 // Most views end within this time, so most hints need one compaction only.
 constexpr absl::Duration kViewsAwaited = absl::Milliseconds(100);
+constexpr absl::Duration kDiskSpaceAwaited = absl::Seconds(1);
 
 // The sequence number of the oldest view; the highest number when there is none.
 uint64_t OldestView(rocksdb::DB* db) {
@@ -30,16 +31,21 @@ RocksHints::RocksHints(rocksdb::DB* db, Compact compact)
       owned_strand_(base::NewThreadStrand("etcdd-compact")),
       strand_(owned_strand_.get()) {}
 
-void RocksHints::Add(std::string_view end) {
-  if (end.empty()) return;
-  strand_->Post([this, hint = Hint{std::string(end), db_->GetLatestSequenceNumber()}] {
+void RocksHints::Add(std::string_view end, uint64_t size_goal_bytes) {
+  strand_->Post([=, this, hint = Hint{std::string(end), db_->GetLatestSequenceNumber()}] {
+    if (!hint.end.empty()) size_goal_bytes_ = size_goal_bytes;
+    // Hints would add up while the disk is full.
+    std::erase_if(hints_, [&](const Hint& older) {
+      return waiters_.empty() && !older.compacted && older.end.empty() == hint.end.empty() &&
+             older.end <= hint.end;
+    });
     hints_.push_back(hint);
-    RunSoon();
+    RunAfter(kViewsAwaited);
   });
 }
 
 // The strand runs in order, so it has the hints that came before, and no later ones.
-void RocksHints::WhenCompacted(base::Task done) {
+void RocksHints::WhenCompacted(Backend::Compacted done) {
   strand_->Post([this, done = std::move(done)]() mutable {
     uint64_t sequence = 0;
     for (const Hint& hint : hints_) sequence = std::max(sequence, hint.sequence);
@@ -48,9 +54,9 @@ void RocksHints::WhenCompacted(base::Task done) {
   });
 }
 
-void RocksHints::RunSoon() {
+void RocksHints::RunAfter(absl::Duration pause) {
   if (std::exchange(runs_soon_, true)) return;
-  strand_->PostAfter(kViewsAwaited, [this] {
+  strand_->PostAfter(pause, [this] {
     runs_soon_ = false;
     Run();
   });
@@ -58,23 +64,30 @@ void RocksHints::RunSoon() {
 
 void RocksHints::Run() {
   const uint64_t oldest = OldestView(db_);
-  std::string end;
-  bool again = false;
-  for (Hint& hint : hints_) {
-    if (hint.compacted && hint.sequence > oldest) continue;
-    end = std::max(end, hint.end);
-    if (std::exchange(hint.compacted, true)) again = true;
+  const auto is_due = [oldest](const auto& one) { return one.sequence <= oldest; };
+  Cleanup cleanup;
+  cleanup.size_goal_bytes = size_goal_bytes_;
+  cleanup.other_buckets = cleanup.thorough = std::ranges::any_of(waiters_, is_due);
+  for (const Hint& hint : hints_) {
+    if (hint.compacted && !is_due(hint)) continue;
+    cleanup.key_bucket_end = std::max(cleanup.key_bucket_end, hint.end);
+    if (hint.end.empty()) cleanup.other_buckets = true;
+    if (is_due(hint)) cleanup.unseen_up_to = std::max(cleanup.unseen_up_to, hint.sequence);
   }
-  std::erase_if(hints_, [oldest](const Hint& hint) { return hint.sequence <= oldest; });
-  const auto is_due = [oldest](const Waiter& waiter) { return waiter.sequence <= oldest; };
-  const bool thorough = std::any_of(waiters_.begin(), waiters_.end(), is_due);
-  if (thorough || !end.empty()) compact_(end, thorough, again);
+  const bool has_work = cleanup.other_buckets || !cleanup.key_bucket_end.empty();
+  const absl::Status status = has_work ? compact_(cleanup) : absl::OkStatus();
   for (Waiter& waiter : waiters_) {
-    if (is_due(waiter)) waiter.done();
+    if (is_due(waiter)) waiter.done(status);
   }
   std::erase_if(waiters_, is_due);
+  if (absl::IsResourceExhausted(status)) {
+    if (hints_.empty()) hints_.emplace_back();  // a later attempt finds out that there is room
+    return RunAfter(kDiskSpaceAwaited);
+  }
+  std::erase_if(hints_, is_due);
+  for (Hint& hint : hints_) hint.compacted = true;
   // Each waiter has a hint that it waits for.
-  if (!hints_.empty()) RunSoon();
+  if (!hints_.empty()) RunAfter(kViewsAwaited);
 }
 
 }  // namespace etcdd::mvcc

@@ -13,6 +13,8 @@
 #include <string_view>
 #include <vector>
 
+#include "mvcc/backend/backend.h"
+#include "mvcc/backend/rocks_compaction.h"
 #include "rocksdb/db.h"
 #include "server/base/strand.h"
 
@@ -20,14 +22,14 @@ namespace etcdd::mvcc {
 
 class RocksHints {
  public:
-  // As CompactKeys; runs on a thread of this object.
-  using Compact = std::function<void(std::string_view end, bool thorough, bool again)>;
+  // As RemoveGarbage; runs on a thread of this object. After ResourceExhausted it is tried again.
+  using Compact = std::function<absl::Status(const Cleanup& cleanup)>;
   // `db` outlives this. The destructor drops what still waits for a view.
   RocksHints(rocksdb::DB* db, Compact compact);
 
-  // As Backend::CompactHint and WhenCompacted.
-  void Add(std::string_view end);
-  void WhenCompacted(base::Task done);
+  // As Backend::CompactHint and WhenCompacted. An empty `end` stands for the other buckets.
+  void Add(std::string_view end, uint64_t size_goal_bytes);
+  void WhenCompacted(Backend::Compacted done);
 
  private:
   struct Hint {
@@ -37,10 +39,10 @@ class RocksHints {
   };
   struct Waiter {
     uint64_t sequence = 0;
-    base::Task done;
+    Backend::Compacted done;
   };
 
-  void RunSoon();
+  void RunAfter(absl::Duration pause);
   void Run();
 
   rocksdb::DB* const db_;
@@ -48,6 +50,7 @@ class RocksHints {
   // Confined to the strand.
   std::vector<Hint> hints_;
   std::vector<Waiter> waiters_;
+  uint64_t size_goal_bytes_ = UINT64_MAX;
   bool runs_soon_ = false;
   // It ends before the members above. Its last tasks reach it through `strand_`.
   const std::unique_ptr<base::Strand> owned_strand_;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/rocks_directory.h"
+#include "mvcc/backend/rocks_options.h"
 #include "mvcc/backend/rocks_status.h"
 #include "rocksdb/options.h"
 #include "rocksdb/sst_file_writer.h"
@@ -13,8 +14,6 @@
 
 namespace etcdd::mvcc {
 namespace {
-
-constexpr uint64_t kFileBytes = 64ull << 20;
 
 // The files of one column family.
 class FamilyFiles {

@@ -78,10 +78,16 @@ void AppendRecord(std::string_view record, std::string* out) {
 
 // Disks write sectors whole or not at all, and what was never written reads as zeros. Whether that
 // is so up to the end of the file from some sector on.
-bool LacksSector(std::string_view manifest, size_t from) {
-  const size_t written = manifest.find_last_not_of('\0') + 1;
+bool LacksSector(std::string_view block, size_t from, ReadManifest read) {
+  size_t written = 0;
+  size_t size = 0;
+  for (; !block.empty(); block = read(kBlockBytes)) {
+    const size_t last = block.find_last_not_of('\0');
+    if (last != std::string_view::npos) written = size + last + 1;
+    size += block.size();
+  }
   const size_t sector = (std::max(from, written) + kSectorBytes - 1) / kSectorBytes * kSectorBytes;
-  return written <= from || sector < manifest.size();
+  return written <= from || sector < size;
 }
 
 // A key with its sequence number and kind, as they stand in the files.
@@ -96,30 +102,35 @@ std::string LastKey() {
 }  // namespace
 
 std::optional<ManifestDamage> FindDamage(std::string_view manifest) {
-  size_t record = 0;  // where the one begins that `at` is in
+  return FindDamage([&manifest](size_t bytes) {
+    const std::string_view next = manifest.substr(0, bytes);
+    manifest.remove_prefix(next.size());
+    return next;
+  });
+}
+
+std::optional<ManifestDamage> FindDamage(ReadManifest read) {
+  uint64_t record = 0;  // where the one begins that `at` is in
   bool whole = true;
-  for (size_t at = 0; at < manifest.size();) {
-    const size_t room = kBlockBytes - at % kBlockBytes;
-    if (room < kHeadBytes) {
-      at += room;
-      continue;
+  std::string_view block = read(kBlockBytes);
+  for (uint64_t offset = 0; !block.empty(); offset += kBlockBytes, block = read(kBlockBytes)) {
+    for (size_t at = 0; at < block.size() && at + kHeadBytes <= kBlockBytes;) {
+      if (whole) record = offset + at;
+      const ManifestDamage torn{record, true};
+      if (block.size() - at < kHeadBytes) return torn;
+      uint32_t checksum;
+      std::memcpy(&checksum, block.data() + at, sizeof checksum);
+      const size_t size = static_cast<uint8_t>(block[at + 4]) |
+                          static_cast<size_t>(static_cast<uint8_t>(block[at + 5])) << 8;
+      const size_t end = at + kHeadBytes + size;
+      if (end <= kBlockBytes && end > block.size()) return torn;
+      if (end > kBlockBytes || Checksum(block.substr(at + kHeadBytes - 1, size + 1)) != checksum) {
+        return ManifestDamage{record, LacksSector(block, at, read)};
+      }
+      const char part = block[at + kHeadBytes - 1];
+      whole = part == kWhole || part == kLast;
+      at = end;
     }
-    if (whole) record = at;
-    const ManifestDamage torn{record, true};
-    if (manifest.size() - at < kHeadBytes) return torn;
-    uint32_t checksum;
-    std::memcpy(&checksum, manifest.data() + at, sizeof checksum);
-    const size_t size = static_cast<uint8_t>(manifest[at + 4]) |
-                        static_cast<size_t>(static_cast<uint8_t>(manifest[at + 5])) << 8;
-    const size_t end = at + kHeadBytes + size;
-    if (size + kHeadBytes <= room && end > manifest.size()) return torn;
-    if (size + kHeadBytes > room ||
-        Checksum(manifest.substr(at + kHeadBytes - 1, size + 1)) != checksum) {
-      return ManifestDamage{record, LacksSector(manifest, at)};
-    }
-    const char part = manifest[at + kHeadBytes - 1];
-    whole = part == kWhole || part == kLast;
-    at = end;
   }
   if (whole) return std::nullopt;
   return ManifestDamage{record, true};

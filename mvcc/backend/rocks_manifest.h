@@ -11,6 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
+
 namespace etcdd::mvcc {
 
 struct ManifestDamage {
@@ -21,6 +23,9 @@ struct ManifestDamage {
 };
 // nullopt: all records are whole.
 std::optional<ManifestDamage> FindDamage(std::string_view manifest);
+// The same for a manifest of any size. `read` returns its next bytes, fewer only at the end.
+using ReadManifest = absl::FunctionRef<std::string_view(size_t bytes)>;
+std::optional<ManifestDamage> FindDamage(ReadManifest read);
 
 struct TableFile {
   uint64_t number = 0;

@@ -35,15 +35,15 @@ constexpr int kBackgroundThreads = 3;
 constexpr int kCompactionNice = 5;
 constexpr int kOpenFilesMax = 512;
 constexpr int kMemtablesMax = kWaitingMemtablesMax + 1;
-// More than the flushes that may be under way when a family has no more room.
-constexpr int kSpareLevel0Files = 8;
+constexpr int kUnlimitedFiles = 1 << 24;
 // Memory grows in steps of this, so that a nearly empty store is small.
 constexpr uint64_t kArenaBlockBytes = 64ull << 10;
 // Files are handed to the disk in steps while they are written, not all at the end.
 constexpr uint64_t kSyncStepBytes = 1ull << 20;
 // Each new file gets a buffer of this size. A larger one grows by copies, into fresh pages.
 constexpr size_t kFileBufferBytes = 64 << 10;
-constexpr uint64_t kOneLevelBytesMax = 2ull << 30;
+// RocksDB then begins a new manifest, which lists only the present files.
+constexpr uint64_t kManifestBytesMax = 1 << 20;
 constexpr size_t kLogLineBytesMax = 1024;
 // A part of the cache must have room for the index of a large file.
 constexpr int kCachePartsLog2 = 3;
@@ -89,6 +89,7 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
       std::make_shared<rocksdb::WriteBufferManager>(MemtablesBytesMax(ours));
   options.max_background_jobs = kBackgroundThreads;
   options.max_bgerror_resume_count = 0;  // a fault stops the member; no healing behind its back
+  options.max_manifest_file_size = kManifestBytesMax;
   options.max_open_files = kOpenFilesMax;
   // The kernel sees by itself whether a file is read in order; told that it is not, it would fetch
   // each value of a scan alone.
@@ -118,23 +119,23 @@ FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   // RocksDB delays writes when one less than this many wait.
   options.max_write_buffer_number = kWaitingMemtablesMax + 2;
   options.arena_block_size = kArenaBlockBytes;
-  // Files of the key family do not overlap, so many in level 0 cost reads little; writes are not
-  // held up for them.
-  options.level0_slowdown_writes_trigger = kKeyLevel0FilesMax + kSpareLevel0Files;
-  options.level0_stop_writes_trigger = options.level0_slowdown_writes_trigger;
+  // Backend::HasRoom limits level 0. It lets writes go on while compactions wait for disk space.
+  options.level0_slowdown_writes_trigger = kUnlimitedFiles;
+  options.level0_stop_writes_trigger = kUnlimitedFiles;
+  // These bound the disk space that one compaction needs. A file of level 0 can overlap the whole
+  // next level, so that one is small.
+  options.target_file_size_base = kFileBytes;
+  options.max_bytes_for_level_base = kFileBytes;
+  options.max_compaction_bytes = 2 * kFileBytes;
   rocksdb::ColumnFamilyOptions key = options;
-  // A compaction of the store reaches over all files, and writes each level that it passes anew.
-  // So up to this size, level 0 goes straight to the last level.
   key.level_compaction_dynamic_level_bytes = true;
-  key.max_bytes_for_level_base = kOneLevelBytesMax;
+  key.blob_file_size = kFileBytes;
   key.level0_file_num_compaction_trigger = 16;  // the deletions of one compaction mostly fit
   key.enable_blob_files = true;
   key.min_blob_size = kBlobBytesMin;
   key.blob_compression_type = rocksdb::kLZ4Compression;
-  // Each compaction of the other family writes the whole index again, and only a start reads it.
+  // Only a start reads much of the other family.
   options.level0_file_num_compaction_trigger = 24;
-  options.level0_slowdown_writes_trigger = kOtherLevel0FilesMax + kSpareLevel0Files;
-  options.level0_stop_writes_trigger = options.level0_slowdown_writes_trigger;
   return {options, key, table.block_cache};
 }
 

@@ -16,10 +16,13 @@ namespace etcdd::mvcc {
 inline constexpr uint64_t kBlobBytesMin = 4 << 10;
 
 // A family has no room (Backend::HasRoom) with so many memtables that wait for their flush, or so
-// many files in level 0. RocksDB itself holds up writes only some way beyond that.
+// many files in level 0. RocksDB itself holds up writes only some way beyond the former.
 inline constexpr int kWaitingMemtablesMax = 3;
 inline constexpr int kKeyLevel0FilesMax = 88;
 inline constexpr int kOtherLevel0FilesMax = 248;
+
+// Of a table file that a compaction or a load writes, and of a blob file.
+inline constexpr uint64_t kFileBytes = 16 << 20;
 
 // Of all memtables together.
 uint64_t MemtablesBytesMax(const BackendMemory& ours);

@@ -20,6 +20,7 @@ void IndexJournal::Reset(IndexedState state) {
   journal_ = std::move(state.journal);
   journal_end_ = journal_.empty() ? head_.base_revision : journal_.back();
   changes_ = state.changes;
+  journal_bytes_ = state.journal_bytes;
   if (state.gathered.empty()) return;
   BeginJournal(journal_end_, &gathered_);
   gathered_.append(state.gathered);
@@ -42,6 +43,7 @@ size_t IndexJournal::Postpone(uint64_t changes) {
 
 std::string IndexJournal::TakeRecord(int64_t last, Batch* batch) {
   if (!std::exchange(postponed_, false)) return {};
+  journal_bytes_ += gathered_.size();
   std::string record = std::move(gathered_);
   EndRecord(last, batch);
   return record;
@@ -61,10 +63,15 @@ void IndexJournal::Cut(int64_t last, Batch* batch) {
   ETCDD_CHECK(!postponed_);
   if (!gathered_.empty()) {
     SealIndexRecord(&gathered_);
+    journal_bytes_ += gathered_.size();
     batch->Put(Bucket::kIndex, IndexJournalName(last), gathered_);
     EndRecord(last, batch);
   }
-  for (size_t left = std::min(stale_.size(), kStalePerBatch); left > 0; --left) {
+  DeleteStale(kStalePerBatch, batch);
+}
+
+void IndexJournal::DeleteStale(size_t count_max, Batch* batch) {
+  for (size_t left = std::min(stale_.size(), count_max); left > 0; --left) {
     batch->Delete(Bucket::kIndex, stale_.back());
     stale_.pop_back();
   }
@@ -80,23 +87,35 @@ void IndexJournal::OnCompaction(int64_t last, int64_t compact_revision, Batch* b
 void IndexJournal::BeginBase(int64_t last) {
   base_begin_ = last;
   base_begin_changes_ = changes_;
+  journal_bytes_ = 0;
   if (gathers_) return;
   gathers_ = true;
   journal_end_ = last;
 }
 
-void IndexJournal::EndBase(int64_t last, uint64_t records, uint64_t keys, int64_t compact_revision,
-                           std::vector<KeyRevision> orphans, Batch* batch) {
-  ETCDD_CHECK(base_begin_ > 0);
-  if (complete_) {
-    for (uint64_t number = 0; number < head_.base_records; ++number) {
-      stale_.push_back(IndexBaseName(head_.base_revision, number));
-    }
+// The base becomes stale, and so does the journal up to `journal_end`.
+void IndexJournal::RetireRecords(int64_t journal_end) {
+  for (uint64_t number = 0; complete_ && number < head_.base_records; ++number) {
+    stale_.push_back(IndexBaseName(head_.base_revision, number));
   }
-  while (!journal_.empty() && journal_.front() <= base_begin_) {
+  while (!journal_.empty() && journal_.front() <= journal_end) {
     stale_.push_back(IndexJournalName(journal_.front()));
     journal_.pop_front();
   }
+}
+
+void IndexJournal::Drop() {
+  RetireRecords(INT64_MAX);
+  IndexedState none;
+  none.stale = std::move(stale_);
+  none.stale.emplace_back(kIndexHeadName);
+  Reset(std::move(none));
+}
+
+void IndexJournal::EndBase(int64_t last, uint64_t records, uint64_t keys, int64_t compact_revision,
+                           std::vector<KeyRevision> orphans, Batch* batch) {
+  ETCDD_CHECK(base_begin_ > 0);
+  RetireRecords(base_begin_);
   changes_ -= base_begin_changes_;
   head_ = {.base_revision = std::exchange(base_begin_, 0),
            .base_records = records,

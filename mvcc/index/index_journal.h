@@ -28,6 +28,7 @@ struct IndexedState {
   std::deque<int64_t> journal;     // revisions of the journal's records behind the base
   std::string gathered;            // changes behind those, as AppendChange writes them
   uint64_t changes = 0;            // behind the base
+  uint64_t journal_bytes = 0;      // of the records in `journal`
   std::vector<std::string> stale;  // names of records without use
 };
 
@@ -65,10 +66,19 @@ class IndexJournal {
   void EndBase(int64_t last, uint64_t records, uint64_t keys, int64_t compact_revision,
                std::vector<KeyRevision> orphans, Batch* batch);
 
+  // Gives up all records: they become stale, and a start reads the key bucket.
+  void Drop();
+  void DeleteStale(size_t count_max, Batch* batch);
+
   // Whether a start can use the records, and how many changes it would go through beside the base.
   bool complete() const { return complete_; }
   uint64_t changes() const { return changes_; }
   uint64_t base_keys() const { return head_.base_keys; }
+  bool HasBaseAt(int64_t revision) const { return complete_ && head_.base_revision == revision; }
+  // Of base and journal, about.
+  uint64_t StoredBytes(uint64_t record_bytes) const {
+    return head_.base_records * record_bytes + journal_bytes_;
+  }
   // Whether the base lacks sizes, and one that begins at `last` would have other names.
   bool MayAddSizes(int64_t last) const { return !head_.has_sizes && last > head_.base_revision; }
 
@@ -78,6 +88,7 @@ class IndexJournal {
   static constexpr size_t kStalePerBatch = 64;
 
   void Append(std::string_view record, const KeyRevision& revision);
+  void RetireRecords(int64_t journal_end);
   void Cut(int64_t last, Batch* batch);
   void EndRecord(int64_t last, Batch* batch);
 
@@ -93,6 +104,7 @@ class IndexJournal {
   std::string gathered_;       // that record, but for its last part
   uint64_t unread_bytes_ = 0;  // a start would read from the key bucket for it
   uint64_t changes_ = 0;
+  uint64_t journal_bytes_ = 0;  // since the newest base began
   std::vector<std::string> stale_;
 };
 

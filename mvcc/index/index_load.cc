@@ -190,6 +190,7 @@ class IndexLoader {
         after && (state->journal.empty() ? *after <= revision_ : *after == revision_);
     if (!follows) return DamagedIndex("a record is missing");
     state->journal.push_back(*revision);
+    state->journal_bytes += value.size();
     revision_ = *revision;
     return changes_.Add(std::move(record), size - content->size());
   }

@@ -18,7 +18,7 @@ constexpr uint32_t kPlainKeysPerPruned = 16;
 constexpr uint32_t kPlainKeysPerTightened = 256;
 // A step hashes about so much. The caller's pauses are short, and would not slow longer steps down.
 constexpr size_t kHashStepBytes = 1 << 20;
-// To give space back writes all table files anew, so it waits until this part of them is removed.
+// To give space back can rewrite all table files, so it waits until this part of them is removed.
 constexpr uint64_t kPartsPerHint = 20;
 constexpr uint64_t kRecordOverheadBytes = 32;  // beside key and value, about
 
@@ -190,7 +190,8 @@ void Compaction::Finish() {
     if (state_->unhinted_bytes_ < bytes_min) return;
     state_->unhinted_bytes_ = 0;
   }
-  backend->CompactHint(EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}));
+  backend->CompactHint(EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}),
+                       state_->options_.almost_full_bytes);
 }
 
 }  // namespace etcdd::mvcc

@@ -35,6 +35,15 @@ void Recycle(Table* table) {
   if (table->capacity() > kKeptEntriesMax) *table = Table();
 }
 
+// Whether most of the stored index is about keys and changes that are gone. A new one would be
+// smaller than the keys are in memory.
+bool IsIndexBloated(const StoreState& s, uint64_t key_bytes) {
+  constexpr uint64_t kToleratedRecords = 64;
+  const uint64_t record_bytes = s.options_.index_record_bytes;
+  return s.journal_.StoredBytes(record_bytes) >
+         key_bytes + key_bytes / 2 + kToleratedRecords * record_bytes;
+}
+
 }  // namespace
 
 Store::Store(std::unique_ptr<StoreState> state) : state_(std::move(state)) {}
@@ -257,13 +266,26 @@ bool Store::GiveBack(uint64_t keys_max) { return state_->Evict(keys_max); }
 
 void Store::SetResidentBytesMax(uint64_t bytes) { state_->resident_bytes_max_.store(bytes); }
 
+uint64_t Store::records() const { return state_->inventory_.records; }
+
+void Store::TrimIndex(Batch* batch) {
+  StoreState& s = *state_;
+  ETCDD_CHECK(settled());
+  // A new base would have the names of the present one, so that has to go first.
+  if (s.journal_.HasBaseAt(s.latest_) && IsIndexBloated(s, stats().key_bytes)) s.journal_.Drop();
+  s.journal_.DeleteStale(SIZE_MAX, batch);
+}
+
 std::unique_ptr<IndexWriter> Store::NewIndexWriter() {
   StoreState& s = *state_;
   ETCDD_CHECK(settled());
   const StoreOptions& options = s.options_;
   const uint64_t changes_max = std::max(options.index_changes_max, s.journal_.base_keys() / 2);
+  const bool is_outdated =
+      s.journal_.changes() > changes_max || s.journal_.MayAddSizes(s.latest_) ||
+      (!s.journal_.HasBaseAt(s.latest_) && IsIndexBloated(s, stats().key_bytes));
   const bool due = s.journal_.complete()
-                       ? s.journal_.changes() > changes_max || s.journal_.MayAddSizes(s.latest_)
+                       ? is_outdated
                        : backend()->SizeBytes() > options.full_scan_bytes_max / 2;
   if (!due || !knows_sizes()) return nullptr;
   {

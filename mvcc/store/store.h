@@ -199,6 +199,11 @@ class Store {
   // What writes the index for the next start, if that is due, else null. Null as well while a
   // compaction has begun: ask again when it is finished. Requires: settled.
   std::unique_ptr<IndexWriter> NewIndexWriter();
+  // Deletes the stored index's records that have no use. Call it before NewIndexWriter, and write
+  // the batch at once. Requires: settled, and no IndexWriter exists.
+  void TrimIndex(Batch* batch);
+  // Of the key bucket. Those that a compaction removes count until it is finished.
+  uint64_t records() const;
 
   // Keeps the history from `rev` on. Requires: no Compaction beyond `rev` has been made.
   std::shared_ptr<const HistoryHold> HoldHistory(int64_t rev) const;

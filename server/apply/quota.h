@@ -1,12 +1,13 @@
 #pragma once
 
-// The backend's size limit (KV-080): a request is let through while the backend's allocated size
-// plus the request's cost stays below it.
+// The size limit (KV-080): a request is let through while the used bytes plus its cost stay below
+// it. Only what a user can remove counts as used: neither garbage nor the stored index does.
 //
-// Thread-safe apart from the backend pointer, which the loop sets.
+// Confined to the loop.
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <utility>
 
 #include "mvcc/backend/backend.h"
@@ -28,27 +29,39 @@ int64_t TxnCost(const etcdserverpb::TxnRequest& txn);
 // Without Txns inside it, which cost nothing for lenient members (membership/etcd_release.h).
 int64_t OuterTxnCost(const etcdserverpb::TxnRequest& txn);
 
+// The least that etcd's database takes for so many revisions and leases. `pair_bytes`: of the keys
+// and values in those revisions.
+uint64_t DataBytes(uint64_t pair_bytes, uint64_t revisions, uint64_t leases);
+
 class Quota {
  public:
-  // `limit_bytes` 0 = kQuotaBytesDefault, negative = no limit.
-  Quota(const mvcc::Backend& backend, int64_t limit_bytes)
-      : backend_(&backend), limit_bytes_(limit_bytes == 0 ? kQuotaBytesDefault : limit_bytes) {}
+  // `limit_bytes` 0 = kQuotaBytesDefault, negative = no limit. `data_bytes` gives the DataBytes of
+  // the member; without it only the backend's figures count.
+  Quota(const mvcc::Backend& backend, int64_t limit_bytes,
+        std::function<uint64_t()> data_bytes = nullptr)
+      : backend_(&backend),
+        limit_bytes_(limit_bytes == 0 ? kQuotaBytesDefault : limit_bytes),
+        data_bytes_(std::move(data_bytes)) {}
 
   // Another backend took the place of the one so far.
   void SetBackend(const mvcc::Backend& backend) { backend_ = &backend; }
 
   // Cost 0 always passes.
-  bool Available(int64_t cost) const { return cost == 0 || std::cmp_less(cost, free_bytes()); }
+  bool Available(int64_t cost) const;
   uint64_t free_bytes() const {
     if (limit_bytes_ < 0) return UINT64_MAX;
     return static_cast<uint64_t>(std::max<int64_t>(limit_bytes_ - used_bytes(), 0));
   }
-  int64_t used_bytes() const { return static_cast<int64_t>(backend_->SizeBytes()); }
+  // The data as it is, or as the backend has compressed it: the smaller. Clients see dbSizeInUse.
+  int64_t used_bytes() const;
+  // With the garbage that a defragmentation would remove. Clients see dbSize.
+  int64_t allocated_bytes() const;
   int64_t limit_bytes() const { return limit_bytes_; }
 
  private:
   const mvcc::Backend* backend_;
   const int64_t limit_bytes_;
+  const std::function<uint64_t()> data_bytes_;
 };
 
 }  // namespace etcdd::apply

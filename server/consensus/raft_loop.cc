@@ -78,6 +78,10 @@ void RaftLoop::ReadIndex(base::Bytes context) {
 
 void RaftLoop::Step(raft::Message message) {
   if (stopped_) return;
+  if (message.type == raft::MessageType::kApp && !message.entries.empty() &&
+      message.commit > message.entries.back().index) {
+    backlog_end_ = message.commit;
+  }
   if (message.type == raft::MessageType::kProp) {
     proposals_.AddForwarded(std::move(message));
   } else {
@@ -329,7 +333,18 @@ void RaftLoop::FinishMark(WalWriter::Mark& mark) {
   if (!status.ok()) {
     ETCDD_LOG(kDebug, "snapshot mark is older than the newest one", {base::LogField(status)});
   }
-  const uint64_t free = parts_.disk_free_bytes ? parts_.disk_free_bytes() : UINT64_MAX;
+  marked_index_ = index;
+  LimitKeptEntries();
+  if (mark.done) mark.done();
+}
+
+uint64_t RaftLoop::DiskFreeBytes() const {
+  return parts_.disk_free_bytes ? parts_.disk_free_bytes() : UINT64_MAX;
+}
+
+void RaftLoop::LimitKeptEntries() {
+  const uint64_t index = marked_index_;
+  const uint64_t free = free_bytes_at_limit_ = DiskFreeBytes();
   const uint64_t room = std::min(kKeptFileBytesMax, free / kFreeBytesPerKeptByte);
   const uint64_t by_count = index - std::min(index, options_.catch_up_entries);
   const uint64_t by_size = storage_->FirstWithin(std::min(storage_->limits().catch_up_bytes, room));
@@ -338,7 +353,6 @@ void RaftLoop::FinishMark(WalWriter::Mark& mark) {
   files_kept_from_ = kept == 0 ? UINT64_MAX : storage_->FirstWithin(kept);
   std::erase_if(holds_, [&](const auto& hold) { return !MayHold(hold.first, hold.second, free); });
   DropEntries();
-  if (mark.done) mark.done();
 }
 
 void RaftLoop::HoldEntries(const std::string& holder, uint64_t first) {
@@ -458,6 +472,8 @@ void RaftLoop::Tick() {
   }
   node_->Tick();
   proposals_.OnTick();
+  // A disk can fill up long before the next mark.
+  if (DiskFreeBytes() < free_bytes_at_limit_ / 2) LimitKeptEntries();
   // Due times are kept on the grid, but a late tick is not made up for by a burst.
   tick_due_ = std::max(tick_due_ + options_.tick_interval, now);
   tick_timer_ = parts_.strand->PostAfter(tick_due_ - now, [this] { Tick(); });

@@ -158,6 +158,11 @@ class RaftLoop final : public LogRetention {
   // Whether entries that the others have committed have waited `stall_timeout` for one job of the
   // WAL. At most one tick out of date.
   bool wal_blocks_apply() const { return wal_blocks_apply_; }
+  // Whether the member is catching up when it applies this entry: the entry comes from the WAL's
+  // files, or the leader had committed it while it still sent earlier ones.
+  bool IsBacklog(uint64_t index) const {
+    return index <= backlog_end_ || index < storage_->memory_first();
+  }
 
   // LogRetention
   void HoldEntries(const std::string& holder, uint64_t first) override;
@@ -203,6 +208,9 @@ class RaftLoop final : public LogRetention {
   // What may leave while a snapshot is being installed; the rest is held.
   std::vector<raft::Message> TakeVotes(std::vector<raft::Message> responses);
   void FinishMark(WalWriter::Mark& mark);
+  // Decides which entries before the last mark stay for other members, and drops the rest.
+  void LimitKeptEntries();
+  uint64_t DiskFreeBytes() const;
   // Whether there is room for the entries of a hold; logs why not.
   bool MayHold(const std::string& holder, uint64_t first, uint64_t disk_free_bytes) const;
   // Drops entries that neither a restart, a holder nor, as far as is known, another member needs,
@@ -239,6 +247,9 @@ class RaftLoop final : public LogRetention {
   uint64_t droppable_before_ = 0;          // by the last snapshot mark; held or not
   uint64_t files_kept_from_ = UINT64_MAX;  // likewise, by Parts::kept_bytes
   uint64_t withheld_last_ = 0;             // WithholdEntries
+  uint64_t marked_index_ = 0;              // of the last snapshot mark
+  uint64_t free_bytes_at_limit_ = 0;       // of the disk, at the last LimitKeptEntries
+  uint64_t backlog_end_ = 0;               // IsBacklog
   bool stopped_ = false;
   base::TimerId tick_timer_ = 0;
   absl::Duration tick_due_;

@@ -82,7 +82,9 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   ETCDD_RETURN_IF_ERROR(own_.state->Restore({std::move(parts_.backend), applied, nullptr}));
   ETCDD_LOG(kInfo, "kvstore restored", {{"current-rev", store().revision()}});
   MakeWatchHub();
-  own_.quota = std::make_unique<apply::Quota>(*own_.state->backend(), options_.quota_bytes);
+  own_.quota = std::make_unique<apply::Quota>(*own_.state->backend(), options_.quota_bytes, [this] {
+    return apply::DataBytes(store().UsageOf({}).all_bytes(), store().records(), lessor().size());
+  });
   own_.users = std::make_unique<Users>(
       Users::Parts{parts_.strand, parts_.passwords, parts_.random, &auth(), this},
       options_.bcrypt_cost);
@@ -168,7 +170,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
                                            save_snapshot,    &own_.metrics->wal_write_seconds};
   const auto kept_bytes = [this]() -> uint64_t {
     if (options_.snapshot_catchup_entries > 0) return 0;
-    // A member that catches up applies faster than it compacts, and must stay within the quota.
+    // Release 1.0.0 catches up faster than it compacts, and must stay within the quota.
     return std::min(store().UsageOf({}).all_bytes(), own_.quota->free_bytes() / 2);
   };
   own_.raft = std::make_unique<consensus::RaftLoop>(
@@ -287,12 +289,14 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
                               state_to_send},
       CatchUpEntries(options_.snapshot_catchup_entries), options_.timeouts());
   own_.events->MakeCompactionRunner();
-  own_.defragmenter = std::make_unique<Defragmenter>(
-      Defragmenter::Parts{parts_.strand, &store(), [this] { return has_leader(); },
-                          [this](Defragmenter::Done done) { LinearizableRead(std::move(done)); },
-                          [this](int64_t revision, base::Task done) {
-                            own_.compactions->WhenFinished(revision, std::move(done));
-                          }});
+  const auto when_removed = [this](int64_t revision, base::Task done) {
+    own_.compactions->WhenFinished(revision, [this, done = std::move(done)]() mutable {
+      own_.compactions->WhenIndexWritten(std::move(done));
+    });
+  };
+  own_.defragmenter = std::make_unique<Defragmenter>(Defragmenter::Parts{
+      parts_.strand, &store(), [this] { return has_leader(); },
+      [this](Defragmenter::Done done) { LinearizableRead(std::move(done)); }, when_removed});
   own_.no_space = std::make_unique<NoSpaceAlarm>(
       NoSpaceAlarm::Parts{parts_.clock, &options_, &alarms(), &cluster(), own_.quota.get(),
                           &own_.memory->index_guard(), this, parts_.disk_free_bytes});

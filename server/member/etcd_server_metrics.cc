@@ -64,9 +64,9 @@ void EtcdServer::AddGauges() {
         "Always 0: a watch that is behind is a position in the history and queues no events.",
         [] { return 0.0; });
   gauge("etcd_mvcc_db_total_size_in_bytes", "Space the backend takes.",
-        [=, this] { return number(own_.state->backend()->SizeBytes()); });
+        [=, this] { return number(quota().allocated_bytes()); });
   gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The part of it that holds live data.",
-        [=, this] { return number(own_.state->backend()->SizeInUseBytes()); });
+        [=, this] { return number(quota().used_bytes()); });
   registry.AddCounterFunction("etcd_debugging_mvcc_events_total", "Events sent to watches.", {},
                               [alive = lifetime_.token(), this] {
                                 if (!alive) return 0.0;

@@ -92,6 +92,9 @@ void MemberEvents::OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) 
     own_.compactions->Kick();
   }
   own_.compactions->OnBatchEnded();
+  if (own_.raft->IsBacklog(member_.applied_index() + 1)) {
+    own_.compactions->OnBacklogApplied(effects.bytes);
+  }
   // It may run another program than before.
   if (effects.other_member_started && !own_.stopped) own_.versions->Ask();
   own_.memory->OnWritten(effects.bytes);
@@ -122,6 +125,8 @@ uint64_t MemberEvents::RoomForResults() const {
   if (own_.read_admission->has_waiting()) return 0;
   return std::min(own_.read_admission->Room(nullptr), own_.budget.replies_bytes_max);
 }
+
+bool MemberEvents::AwaitsCompaction() const { return own_.compactions->holds_up_backlog(); }
 
 SnapshotPoint MemberEvents::PresentState() const {
   snap::Membership document;

@@ -65,6 +65,7 @@ class MemberEvents final : public consensus::TransportEvents,
 
   // ApplyLoop::Host
   uint64_t RoomForResults() const override;
+  bool AwaitsCompaction() const override;
   void OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) override;
   void OnSwitched() override;
   void OnSelfRemoved() override;

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -22,8 +23,8 @@ void Status(RequestTo<MaintenanceParts> request) {
   const server::LocalMember& member = *parts->member;
   etcdserverpb::StatusResponse response;
   response.set_version(std::string(server::kEtcdVersion));
-  response.set_dbsize(static_cast<int64_t>(member.backend().SizeBytes()));
-  response.set_dbsizeinuse(static_cast<int64_t>(member.backend().SizeInUseBytes()));
+  response.set_dbsize(member.quota().allocated_bytes());
+  response.set_dbsizeinuse(std::min(member.quota().used_bytes(), response.dbsize()));
   response.set_leader(member.leader());
   response.set_raftindex(member.committed_index());
   response.set_raftterm(member.raft_term());

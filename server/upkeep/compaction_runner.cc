@@ -19,6 +19,10 @@ void CompactionRunner::Kick() {
   }
   if (compaction_ != nullptr) return;
   compaction_ = parts_.store->NewCompaction();
+  if (!IsBusy()) {
+    backlog_bytes_ = 0;
+    holds_up_backlog_ = false;
+  }
   if (compaction_ == nullptr) return;
   started_ = parts_.clock->Monotonic();
   RunStep(absl::ZeroDuration());
@@ -35,6 +39,25 @@ void CompactionRunner::WhenFinished(int64_t revision, absl::AnyInvocable<void()>
     return;
   }
   waiting_.emplace_back(revision, std::move(done));
+}
+
+void CompactionRunner::WhenIndexWritten(base::Task done) {
+  index_ == nullptr ? done() : index_->WhenWritten(std::move(done));
+}
+
+bool CompactionRunner::IsBusy() const {
+  return compaction_ != nullptr ||
+         (index_ != nullptr && index_->writes() &&
+          parts_.store->compact_revision() > parts_.store->finished_compact_revision());
+}
+
+// Each compaction passes all keys. If apply waited for every one, a large store that is compacted
+// often would never catch up.
+void CompactionRunner::OnBacklogApplied(uint64_t bytes) {
+  constexpr uint64_t kKeyBytesPerByteAhead = 16;
+  if (!IsBusy()) return;
+  backlog_bytes_ += bytes;
+  holds_up_backlog_ = backlog_bytes_ > parts_.store->stats().key_bytes / kKeyBytesPerByteAhead;
 }
 
 void CompactionRunner::RunStep(absl::Duration pause) {
@@ -83,7 +106,9 @@ void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr
     parts_.on_fatal(status);
     return;
   }
-  if (*more) {
+  if (*more && holds_up_backlog_) {
+    RunStep(absl::ZeroDuration());
+  } else if (*more) {
     const bool told = pause_ > absl::ZeroDuration() && compaction_->removes_next();
     RunStep(told ? pause_ : std::min(pause_max_, kCompactionPauseFactor * took));
   } else {

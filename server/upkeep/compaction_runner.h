@@ -57,6 +57,14 @@ class CompactionRunner {
 
   // Runs `done` once everything up to `revision` is removed (at once if it is).
   void WhenFinished(int64_t revision, absl::AnyInvocable<void()> done);
+  // As IndexRunner::WhenWritten.
+  void WhenIndexWritten(base::Task done);
+
+  // A member that catches up has applied a batch of about so many bytes of memory.
+  void OnBacklogApplied(uint64_t bytes);
+  // Whether that member is so far ahead of the removal that it must wait for its end. The removal
+  // makes no pauses then.
+  bool holds_up_backlog() const { return holds_up_backlog_ && !stopped_; }
 
   bool awaited() const { return !waiting_.empty(); }
   // Lets go of the compaction in progress: the store is about to be closed, or its content
@@ -76,6 +84,8 @@ class CompactionRunner {
   void RunStep(absl::Duration pause);
   void OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr<bool> more, absl::Duration took);
   void Finished();
+  // A compaction runs, or waits only for the index. One that a reader holds up does not count.
+  bool IsBusy() const;
 
   const Parts parts_;
   const absl::Duration pause_max_;
@@ -84,7 +94,9 @@ class CompactionRunner {
   std::unique_ptr<IndexRunner> index_;  // from the first Kick on
   absl::Duration started_;
   Waiting waiting_;
-  base::Task last_step_;  // waits for the end of a batch
+  base::Task last_step_;        // waits for the end of a batch
+  uint64_t backlog_bytes_ = 0;  // applied since there was nothing to remove
+  bool holds_up_backlog_ = false;
   bool stopped_ = false;
   base::Lifetime lifetime_;
 };

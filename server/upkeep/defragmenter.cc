@@ -66,19 +66,20 @@ void Defragmenter::Free() {
     mvcc::Backend& backend = *parts_.store->backend();
     // A restart or a long read may have kept the compaction's own hint from taking effect.
     if (revision > 0) {
-      backend.CompactHint(mvcc::EncodeRevision({revision, std::numeric_limits<int64_t>::max()}));
+      backend.CompactHint(mvcc::EncodeRevision({revision, std::numeric_limits<int64_t>::max()}),
+                          /*size_goal_bytes=*/UINT64_MAX);
     }
-    backend.WhenCompacted([this, step, strand = parts_.strand] {
-      strand->Post([this, step] {
-        if (!step.expired()) EndRound();
+    backend.WhenCompacted([this, step, strand = parts_.strand](absl::Status status) {
+      strand->Post([this, step, status = std::move(status)] {
+        if (!step.expired()) EndRound(status);
       });
     });
   });
 }
 
-void Defragmenter::EndRound() {
+void Defragmenter::EndRound(const absl::Status& status) {
   Enter(Step::kIdle);
-  for (Call& call : std::exchange(round_, {})) call.done(absl::OkStatus());
+  for (Call& call : std::exchange(round_, {})) call.done(status);
   BeginRound();
 }
 

@@ -37,7 +37,8 @@ class Defragmenter {
   };
   explicit Defragmenter(Parts parts) : parts_(std::move(parts)) {}
 
-  // `done` runs once. Cancelled: `has_gone` has said that the caller waits no longer.
+  // `done` runs once. Cancelled: `has_gone` has said that the caller waits no longer. Other errors
+  // are those of Backend::WhenCompacted.
   void Run(std::function<bool()> has_gone, Done done);
   // Called now and then.
   void OnTick();
@@ -58,7 +59,7 @@ class Defragmenter {
   void BeginRound();
   void CatchUp();
   void Free();
-  void EndRound();
+  void EndRound(const absl::Status& status);
 
   const Parts parts_;
   Step step_ = Step::kIdle;

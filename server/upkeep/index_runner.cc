@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/base/log.h"
+#include "server/base/status_macros.h"
 #include "server/upkeep/paced_step.h"
 
 namespace etcdd::server {
@@ -45,10 +46,30 @@ void IndexRunner::OnCompacted() {
   Check();
 }
 
+void IndexRunner::WhenWritten(base::Task done) {
+  if (!writes()) return done();
+  waiting_.push_back(std::move(done));
+}
+
+absl::Status IndexRunner::Trim() {
+  const std::unique_ptr<mvcc::Batch> batch = parts_.backend->NewBatch();
+  parts_.store->TrimIndex(batch.get());
+  if (batch->count() == 0) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(parts_.backend->Write(*batch));
+  parts_.backend->CompactIndexHint();
+  return absl::OkStatus();
+}
+
 void IndexRunner::Check() {
   awaits_batch_ = !parts_.store->settled();
   if (awaits_batch_) return;
-  writer_ = parts_.store->NewIndexWriter();
+  if (parts_.backend->HasRoom()) {
+    if (const absl::Status trimmed = Trim(); !trimmed.ok()) {
+      // The caller still uses this runner, which `on_fatal` destroys.
+      return parts_.strand->Post(lifetime_.Guard([this, trimmed] { parts_.on_fatal(trimmed); }));
+    }
+    writer_ = parts_.store->NewIndexWriter();
+  }
   if (writer_ != nullptr) {
     began_ = parts_.clock->Monotonic();
     return RunStep(absl::ZeroDuration());
@@ -96,8 +117,10 @@ void IndexRunner::Finish() {
       kInfo, "wrote the index for the next start",
       {{"keys", writer_->keys()}, {"took", base::LogDuration(parts_.clock->Monotonic() - began_)}});
   writer_.reset();
+  parts_.backend->CompactIndexHint();
   parts_.on_written();
   Check();
+  for (base::Task& done : std::exchange(waiting_, {})) done();
 }
 
 void IndexRunner::Measure(absl::Duration pause) {

@@ -9,6 +9,7 @@
 
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -45,9 +46,13 @@ class IndexRunner {
   void OnBatchEnded();
   // Begins to write the index if that is due. Compactions may follow each other without a gap.
   void OnCompacted();
+  bool writes() const { return writer_ != nullptr; }
+  // Runs `done` when the index is not being written. Stop drops it.
+  void WhenWritten(base::Task done);
 
  private:
   void Check();
+  absl::Status Trim();
   void RunStep(absl::Duration pause);
   void OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Duration took);
   void Finish();
@@ -57,6 +62,7 @@ class IndexRunner {
   const Parts parts_;
   std::shared_ptr<mvcc::IndexWriter> writer_;
   std::shared_ptr<mvcc::ValuePrefetch> prefetch_;
+  std::vector<base::Task> waiting_;
   absl::Duration began_;
   base::TimerId timer_ = 0;
   bool awaits_batch_ = false;  // Check or Finish has found one open

@@ -237,7 +237,7 @@ TYPED_TEST(BackendTest, ViewsAreStable) {
   this->Delete(Bucket::kKey, "a");
   this->Put(Bucket::kKey, "b", "3");
   ASSERT_TRUE(this->backend().Flush().ok());
-  this->backend().CompactHint("zzz");
+  this->backend().CompactHint("zzz", UINT64_MAX);
 
   EXPECT_THAT(this->Scan(*first, Bucket::kKey), ElementsAre(Pair("a", "1"), Pair("b", "1")));
   EXPECT_THAT(this->Scan(*second, Bucket::kKey), ElementsAre(Pair("a", "2"), Pair("c", "2")));
@@ -349,7 +349,7 @@ TYPED_TEST(BackendTest, CrashLosesOnlyASuffixOfWholeBatches) {
         flushed = next + 1;
       }
       // Runs beside the writes, and flushes as well.
-      if (random() % 50 == 0) this->backend().CompactHint(Key(next));
+      if (random() % 50 == 0) this->backend().CompactHint(Key(next), UINT64_MAX);
     }
     this->disk_.Crash();
     const auto records = this->Scan(Bucket::kKey);
@@ -383,7 +383,7 @@ TYPED_TEST(BackendTest, SizeGrowsWithSmallWritesAndShrinksOnlyByCompaction) {
   for (int i = 0; i < 2000; ++i) this->Delete(Bucket::kKey, Key(i));
   ASSERT_TRUE(this->backend().Flush().ok());
   EXPECT_GE(this->backend().SizeBytes(), full);
-  this->backend().CompactHint(Key(2000));
+  this->backend().CompactHint(Key(2000), UINT64_MAX);
   // Compaction runs beside; the figure must come down while nothing else happens.
   while (this->backend().SizeBytes() >= full) std::this_thread::yield();
   EXPECT_THAT(this->Scan(Bucket::kKey), IsEmpty());

@@ -22,9 +22,9 @@ class CountingBackend : public MemBackend {
       return visit(key, value);
     });
   }
-  void CompactHint(std::string_view end) override {
+  void CompactHint(std::string_view end, uint64_t goal) override {
     ++hints;
-    MemBackend::CompactHint(end);
+    MemBackend::CompactHint(end, goal);
   }
 
   mutable int scanned = 0;

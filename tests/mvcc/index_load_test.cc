@@ -159,6 +159,26 @@ TEST_F(IndexLoadTest, OnlyACompactionThatHasBegunHoldsUpTheIndex) {
   EXPECT_EQ(Content(), content);
 }
 
+TEST_F(IndexLoadTest, TheIndexShrinksAfterACompactionWithoutAFurtherWrite) {
+  options_.index_changes_max = 0;
+  Open();
+  const auto name = [](int i) { return std::to_string(i) + std::string(100, 'k'); };
+  for (int i = 0; i < 1000; ++i) Put(name(i), "");
+  for (int i = 0; i < 1000; ++i) Delete(name(i));
+  WriteIndex();
+  ASSERT_GT(IndexNames().size(), 1000u);
+  Compact(store_->revision());
+  const std::unique_ptr<Batch> batch = disk_->NewBatch();
+  store_->TrimIndex(batch.get());
+  ASSERT_TRUE(disk_->Write(*batch).ok());
+  WriteIndex();
+  EXPECT_LT(IndexNames().size(), 50u);
+  const std::string content = Content();
+  Open();
+  EXPECT_TRUE(ReadKeysOnly());
+  EXPECT_EQ(Content(), content);
+}
+
 TEST_F(IndexLoadTest, UnusedRecordsGo) {
   const size_t names = IndexNames().size();
   {

@@ -76,12 +76,15 @@ class RocksBackendTest : public ::testing::Test {
   }
   // As after a compaction of the store.
   void Compact(int end) {
-    backend_->CompactHint(Key(end));
+    backend_->CompactHint(Key(end), UINT64_MAX);
     WaitUntilCompacted();
   }
   void WaitUntilCompacted() {
     absl::Notification done;
-    backend_->WhenCompacted([&done] { done.Notify(); });
+    backend_->WhenCompacted([&done](const absl::Status& status) {
+      EXPECT_TRUE(status.ok()) << status;
+      done.Notify();
+    });
     done.WaitForNotification();
   }
   std::vector<std::filesystem::path> Files(const std::string& extension) const {
@@ -117,10 +120,13 @@ TEST_F(RocksBackendTest, WhatAViewHasKeptGoesWithIt) {
     Put(0, 1000, bytes);
     auto older = backend_->NewView();
     Delete(0, 990);
-    backend_->CompactHint(Key(1000));
+    backend_->CompactHint(Key(1000), UINT64_MAX);
     const auto newer = backend_->NewView();
     absl::Notification done;
-    backend_->WhenCompacted([&done] { done.Notify(); });
+    backend_->WhenCompacted([&done](const absl::Status& status) {
+      EXPECT_TRUE(status.ok()) << status;
+      done.Notify();
+    });
     EXPECT_FALSE(done.WaitForNotificationWithTimeout(absl::Milliseconds(500)));
     older.reset();
     done.WaitForNotification();
@@ -132,8 +138,8 @@ TEST_F(RocksBackendTest, ClosesWhileACompactionWaitsForAView) {
   Put(0, 10);
   auto view = backend_->NewView();
   Delete(0, 10);
-  backend_->CompactHint(Key(10));
-  backend_->WhenCompacted([] {});
+  backend_->CompactHint(Key(10), UINT64_MAX);
+  backend_->WhenCompacted([](const absl::Status&) {});
   view.reset();
   Open();
 }
@@ -285,13 +291,34 @@ TEST_F(RocksBackendTest, DeletionsThatMetTheirRecordsInMemoryDoNotStay) {
   Put(0, kRecords, 0);
   Delete(0, kRecords);
   Compact(kRecords);
-  // RocksDB tells nobody when it has done that.
-  const absl::Notification never;
-  for (int i = 0; i < 3000 && backend_->SizeBytes() > kEmptyBytesMax; ++i) {
-    never.WaitForNotificationWithTimeout(absl::Milliseconds(10));
+  EXPECT_LE(backend_->SizeBytes(), kEmptyBytesMax);
+}
+
+TEST_F(RocksBackendTest, OldTablesStayWhenNewRecordsAreDeleted) {
+  Put(0, 3000, 1000);
+  Compact(3000);
+  std::vector<std::filesystem::path> old = Files(".sst");
+  std::erase_if(old, [](const auto& file) { return std::filesystem::file_size(file) < 500'000; });
+  ASSERT_FALSE(old.empty());
+  Put(4000, 4100, 1000);
+  Delete(4000, 4090);
+  Compact(4100);
+  EXPECT_THAT(Files(".sst"), IsSupersetOf(old));
+}
+
+TEST_F(RocksBackendTest, TheManifestIsReplacedBeforeItGrowsLarge) {
+  // The manifest has the first and the last key of each table.
+  const std::string key(100'000, 'k');
+  for (int i = 0; i < 20; ++i) {
+    const auto batch = backend_->NewBatch();
+    batch->Put(Bucket::kMeta, key, Key(i));
+    ASSERT_TRUE(backend_->Write(*batch).ok());
     WaitUntilCompacted();
   }
-  EXPECT_LE(backend_->SizeBytes(), kEmptyBytesMax);
+  backend_.reset();
+  for (const auto& file : Files("")) EXPECT_LT(std::filesystem::file_size(file), 2u << 20) << file;
+  Open();
+  EXPECT_EQ(*backend_->Get(Bucket::kMeta, key), Key(19));
 }
 
 TEST_F(RocksBackendTest, DamagedValueIsNoValue) {
@@ -317,16 +344,15 @@ TEST_F(RocksBackendTest, ScanTellsOfADamagedFile) {
   // Not large enough to be kept apart, and more than goes into one file.
   constexpr int kRecords = 20000;
   Put(0, kRecords, 4000);
-  Delete(0, 1);
   Compact(kRecords);  // behind each other in a deeper level
   Open();
   auto files = Files(".sst");
-  std::erase_if(files, [](const auto& file) { return std::filesystem::file_size(file) < 1 << 20; });
-  ASSERT_GT(files.size(), 1u);
+  std::erase_if(files, [](const auto& file) { return std::filesystem::file_size(file) < 1 << 19; });
+  ASSERT_GT(files.size(), 2u);
   // They were written in the order of their keys.
-  Damage(files.back(), 100);
+  Damage(files[files.size() / 2], 100);
   absl::Status status;
-  EXPECT_LT(Count(&status), kRecords - 1);
+  EXPECT_LT(Count(&status), kRecords);
   EXPECT_EQ(status.code(), absl::StatusCode::kDataLoss) << status;
 }
 
@@ -355,20 +381,31 @@ rocksdb::BlobMetaData File(uint64_t total, uint64_t garbage) {
   return file;
 }
 
+size_t WithRoom(const std::vector<rocksdb::BlobMetaData>& files, uint64_t table_bytes) {
+  return BlobFilesToEmpty(files, table_bytes, UINT64_MAX);
+}
+
+TEST(BlobFilesToEmptyTest, LeavesHalfOfTheLimit) {
+  const std::vector files = {File(100, 0), File(100, 30), File(100, 10), File(100, 0)};
+  EXPECT_EQ(BlobFilesToEmpty(files, 0, 40), 0u);
+  EXPECT_EQ(BlobFilesToEmpty(files, 0, 39), 2u);
+  EXPECT_EQ(BlobFilesToEmpty(files, 0, 0), 3u);
+}
+
 TEST(BlobFilesToEmptyTest, GivesBackAtLeastWhatItWrites) {
-  EXPECT_EQ(BlobFilesToEmpty({}, 0), 0u);
-  EXPECT_EQ(BlobFilesToEmpty({File(100, 0), File(100, 40)}, 0), 0u);
-  EXPECT_EQ(BlobFilesToEmpty({File(100, 60), File(100, 0)}, 0), 1u);
-  EXPECT_EQ(BlobFilesToEmpty({File(100, 60), File(100, 0)}, 30), 0u);
+  EXPECT_EQ(WithRoom({}, 0), 0u);
+  EXPECT_EQ(WithRoom({File(100, 0), File(100, 40)}, 0), 0u);
+  EXPECT_EQ(WithRoom({File(100, 60), File(100, 0)}, 0), 1u);
+  EXPECT_EQ(WithRoom({File(100, 60), File(100, 0)}, 30), 0u);
   // Old values that never change are copied once enough has gathered behind them.
-  EXPECT_EQ(BlobFilesToEmpty({File(100, 0), File(100, 90)}, 0), 0u);
-  EXPECT_EQ(BlobFilesToEmpty({File(100, 0), File(100, 90), File(100, 90)}, 0), 3u);
+  EXPECT_EQ(WithRoom({File(100, 0), File(100, 90)}, 0), 0u);
+  EXPECT_EQ(WithRoom({File(100, 0), File(100, 90), File(100, 90)}, 0), 3u);
 }
 
 TEST(BlobFilesToEmptyTest, JoinsManySmallFiles) {
-  EXPECT_EQ(BlobFilesToEmpty(std::vector(2000, File(1 << 20, 0)), 0), 2000u);
-  EXPECT_EQ(BlobFilesToEmpty(std::vector(2000, File(256 << 20, 0)), 0), 0u);
-  EXPECT_EQ(BlobFilesToEmpty(std::vector(500, File(1 << 20, 0)), 0), 0u);
+  EXPECT_EQ(WithRoom(std::vector(2000, File(1 << 16, 0)), 0), 2000u);
+  EXPECT_EQ(WithRoom(std::vector(2000, File(256 << 20, 0)), 0), 0u);
+  EXPECT_EQ(WithRoom(std::vector(200, File(1 << 16, 0)), 0), 0u);
 }
 
 }  // namespace

@@ -40,6 +40,8 @@ TEST(RocksOptionsTest, WritesAndFlushesDoNotWaitForALongCompaction) {
   const auto compaction = std::make_shared<LongCompaction>();
   rocksdb::Options options(MakeDbOptions({}, compaction), MakeFamilyOptions({}).key);
   options.create_if_missing = true;
+  // Backend::HasRoom holds up writes at this number.
+  options.level0_stop_writes_trigger = options.level0_slowdown_writes_trigger = kKeyLevel0FilesMax;
   rocksdb::DB* opened = nullptr;
   ASSERT_TRUE(rocksdb::DB::Open(options, path, &opened).ok());
   std::unique_ptr<rocksdb::DB> db(opened);

@@ -66,7 +66,33 @@ TEST_F(CatchUpScenario, AnImageIsSentWhenTheLogIsLarger) {
   Finish();
 }
 
-// Until its compactions are done, the member that catches up holds the store and that log.
+TEST_F(CatchUpScenario, AMemberThatCatchesUpDoesNotOutrunItsCompactions) {
+  constexpr int kPutsPerCompaction = 20;
+  Start(3, [](MemberSettings* settings) {
+    settings->flags.snapshot_count_entries = 10'000;
+    settings->log = {};
+    settings->log.apply_bytes = 2 * kValueBytes;
+    settings->log.inflight_bytes = 100 * kValueBytes;
+    settings->store.compaction_step_revisions_max = 1;
+  });
+  Write(kKeys);
+  SimMember* const away = Leader();
+  Crash(away);
+  Leader(away);
+  Write(4 * kKeys);
+  Restart(away);
+  uint64_t most = 0;
+  EXPECT_TRUE(RunUntil(absl::Seconds(60), [&] {
+    if (!away->running()) return false;
+    most = std::max(most, away->server().store().records());
+    return away->server().store().revision() == sim_->log().revision();
+  }));
+  EXPECT_EQ(probe("image received"), 0);
+  EXPECT_LE(most, kKeys + 2 * kPutsPerCompaction);
+  Finish();
+}
+
+// Until its compactions are done, a member of release 1.0.0 holds the store and that log.
 TEST_F(CatchUpScenario, AnImageIsSentWhenTheLogMayNotFitIntoTheQuota) {
   StartWith(/*catch_up_entries=*/0, /*quota_bytes=*/kKeys * kValueBytes * 7 / 4);
   EXPECT_EQ(ImagesAfterAnAbsenceOf(kKeys * 3 / 4), 1);

@@ -179,7 +179,7 @@ void Chaos::SmallQuota() {
   SimMember* const member = RandomRunning();
   if (member == nullptr) return;
   Note(member, "small quota");
-  const uint64_t used = member->server().store().backend()->SizeInUseBytes();
+  const auto used = static_cast<uint64_t>(member->server().quota().used_bytes());
   RestartWithQuota(member, static_cast<int64_t>(1 + used + random_->Uniform(1000)));
   world_->PostAfter(Up(kFullMax), [this, member] { RestartWithQuota(member, 0); });
 }

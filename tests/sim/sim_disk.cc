@@ -106,8 +106,10 @@ class OpenedBackend final : public mvcc::PlainBackend {
     ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
     return backend_->Flush();
   }
-  void CompactHint(std::string_view end) override { backend_->CompactHint(end); }
-  void WhenCompacted(base::Task done) override { backend_->WhenCompacted(std::move(done)); }
+  void CompactHint(std::string_view end, uint64_t goal) override {
+    backend_->CompactHint(end, goal);
+  }
+  void WhenCompacted(Compacted done) override { backend_->WhenCompacted(std::move(done)); }
   uint64_t SizeBytes() const override { return backend_->SizeBytes(); }
   uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
 

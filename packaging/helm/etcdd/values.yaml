@@ -111,6 +111,7 @@ persistence:
   # "-" asks for no class.
   storageClass: ""
   accessModes: [ReadWriteOnce]
+  # Three times the quota (2Gi by default) plus 1Gi, at least.
   size: 8Gi
   annotations: {}
   labels: {}

@@ -105,7 +105,7 @@ size_t ApplyLoop::Apply(absl::Span<const raft::Entry> entries) {
     if (held_ && HoldsTooMuch()) held_->blocks = true;
     if (state_ == State::kWritten) {
       Commit(entries.subspan(done++, 1));
-    } else if (suspended() || (!held_ && !BackendHasRoom())) {
+    } else if (suspended() || (!held_ && !MayBeginBatch())) {
       return done;
     } else if (bytes_left > 0) {
       done += ApplyBatch(entries.subspan(done), &bytes_left);
@@ -118,12 +118,13 @@ size_t ApplyLoop::Apply(absl::Span<const raft::Entry> entries) {
   return entries.size();
 }
 
-bool ApplyLoop::BackendHasRoom() {
+bool ApplyLoop::MayBeginBatch() {
   if (parts_.state->backend()->HasRoom() && (observer_ == nullptr || observer_->CanFollow())) {
     awaits_room_since_.reset();
-    return true;
+    if (!parts_.host->AwaitsCompaction()) return true;
+  } else if (!awaits_room_since_.has_value()) {
+    awaits_room_since_ = parts_.clock->Monotonic();
   }
-  if (!awaits_room_since_.has_value()) awaits_room_since_ = parts_.clock->Monotonic();
   parts_.strand->PostAfter(mvcc::kRoomAwaited,
                            lifetime_.Guard([this] { parts_.raft->ContinueApply(); }));
   return false;

@@ -75,6 +75,8 @@ class ApplyLoop {
     virtual bool IsAwaited(uint64_t request_id) const = 0;
     // The bytes that the replies of the next batch may take.
     virtual uint64_t RoomForResults() const = 0;
+    // True: the member catches up, and has to finish a compaction before the next batch.
+    virtual bool AwaitsCompaction() const = 0;
     // The batch is visible since `now`, or held writes were released. The host takes the results.
     virtual void OnCommitted(Effects& effects, absl::Duration now) = 0;
     // An image has taken the place of the state.
@@ -202,7 +204,7 @@ class ApplyLoop {
   bool stopped() const { return state_ == State::kStopped; }
 
   // False: Apply is called again soon.
-  bool BackendHasRoom();
+  bool MayBeginBatch();
   // Applies and commits short entries until `*bytes_left` is used up. Returns how many.
   size_t ApplyBatch(absl::Span<const raft::Entry> entries, uint64_t* bytes_left);
   void OpenBatch(State state);

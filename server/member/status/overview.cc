@@ -109,7 +109,7 @@ void Overview::TakeSample(absl::Duration now) {
   sample.set_time(absl::ToUnixSeconds(server_->clock().Wall()));
   sample.set_requests_per_second(static_cast<float>(added / seconds));
   sample.set_write_seconds(static_cast<float>(write_latency_.Take().value_or(0)));
-  sample.set_size_bytes(server_->backend().SizeBytes());
+  sample.set_size_bytes(static_cast<uint64_t>(server_->quota().used_bytes()));
   sync_seconds_ = sync_latency_.Take().value_or(0);
 }
 
@@ -119,7 +119,7 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
   vitals.set_version(std::string(kEtcddVersion));
   vitals.set_commit_index(server_->committed_index());
   vitals.set_applied_index(server_->applied_index());
-  vitals.set_size_bytes(server_->backend().SizeBytes());
+  vitals.set_size_bytes(static_cast<uint64_t>(server_->quota().used_bytes()));
   vitals.set_quota_bytes(
       static_cast<uint64_t>(std::max<int64_t>(server_->quota().limit_bytes(), 0)));
   vitals.set_sync_seconds(static_cast<float>(sync_seconds_));

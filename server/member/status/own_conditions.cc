@@ -48,6 +48,9 @@ void OwnConditions::Report(base::Conditions* out) {
     const absl::Duration about = absl::Trunc(sync_, absl::Milliseconds(10));
     out->push_back({kDiskSlow, "a sync takes about " + absl::FormatDuration(about)});
   }
+  if (member_.backend().AwaitsDiskSpace()) {
+    out->push_back({kDiskAlmostFull, "the database waits for free space to remove its garbage"});
+  }
   if (!member_.expects_leader()) out->push_back({kNoLeader, ""});
   const uint64_t timeouts =
       own_.metrics->proposals_failed.value() + own_.metrics->read_indexes_failed.value();

@@ -60,8 +60,8 @@ class BackendDisks {
     }
     std::unique_ptr<mvcc::View> NewView() const override { return disk_.NewView(); }
     absl::Status Flush() override { return disk_.Flush(); }
-    void CompactHint(std::string_view end) override { disk_.CompactHint(end); }
-    void WhenCompacted(base::Task done) override { disk_.WhenCompacted(std::move(done)); }
+    void CompactHint(std::string_view end, uint64_t goal) override { disk_.CompactHint(end, goal); }
+    void WhenCompacted(Compacted done) override { disk_.WhenCompacted(std::move(done)); }
     uint64_t SizeBytes() const override { return disk_.SizeBytes(); }
     uint64_t SizeInUseBytes() const override { return disk_.SizeInUseBytes(); }
 

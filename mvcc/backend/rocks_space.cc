@@ -1,0 +1,93 @@
+#include "mvcc/backend/rocks_space.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "mvcc/backend/rocks_files.h"
+
+namespace etcdd::mvcc {
+namespace {
+
+// A compaction asks for the free space each time that it has written so much.
+constexpr uint64_t kSpaceCheckBytes = 512 << 10;
+// RocksDB repeats a failed compaction every second, which would wear out the disk.
+constexpr absl::Duration kPauseWithoutSpace = absl::Minutes(1);
+// Longer than the time between two attempts.
+constexpr absl::Duration kShortageShownFor = absl::Seconds(5);
+
+struct RunningCompaction {
+  // Weak, because a database that closes does not report the end of its compactions.
+  std::weak_ptr<RocksSpace> space;
+  uint64_t written_bytes = 0;
+  uint64_t checked_bytes = 0;  // it may write up to here
+};
+thread_local RunningCompaction running_compaction;
+
+}  // namespace
+
+RocksSpace::RocksSpace(std::shared_ptr<rocksdb::FileSystem> files, std::string directory,
+                       std::shared_ptr<const rocksdb::WriteBufferManager> memtables)
+    : files_(std::move(files)),
+      directory_(std::move(directory)),
+      memtables_(std::move(memtables)) {}
+
+uint64_t RocksSpace::SpareBytes() const {
+  uint64_t free = 0;
+  if (!files_->GetFreeSpace(directory_, {}, &free, nullptr).ok()) return UINT64_MAX;
+  return free - std::min(free, kFreeBytesToOpen + memtables_->memory_usage());
+}
+
+bool RocksSpace::AllowsAttempt() const {
+  const uint64_t spare = SpareBytes();
+  const absl::MutexLock lock(&mu_);
+  return spare > (clock_->Monotonic() < paused_until_ ? too_few_bytes_ : 0);
+}
+
+rocksdb::IOStatus RocksSpace::BeforeWrite(uint64_t bytes) {
+  RunningCompaction& job = running_compaction;
+  const std::shared_ptr<RocksSpace> space = job.space.lock();
+  if (space == nullptr) return rocksdb::IOStatus::OK();
+  job.written_bytes += bytes;
+  if (job.written_bytes <= job.checked_bytes) return rocksdb::IOStatus::OK();
+  if (!space->Allows(job.written_bytes)) return rocksdb::IOStatus::NoSpace();
+  job.checked_bytes = job.written_bytes + kSpaceCheckBytes;
+  return rocksdb::IOStatus::OK();
+}
+
+// A compaction may take three quarters of the spare bytes. The rest is for new writes.
+bool RocksSpace::Allows(uint64_t written_bytes) {
+  const uint64_t spare = SpareBytes();
+  const absl::Duration now = clock_->Monotonic();
+  const absl::MutexLock lock(&mu_);
+  if (now < paused_until_ && spare <= too_few_bytes_) return false;
+  paused_until_ = now;
+  if (spare > written_bytes / 3) return true;
+  paused_until_ = now + kPauseWithoutSpace;
+  too_few_bytes_ = spare + written_bytes + kFreeBytesToOpen;
+  return false;
+}
+
+bool RocksSpace::IsShort() const {
+  const absl::MutexLock lock(&mu_);
+  return clock_->Monotonic() < short_until_;
+}
+
+void RocksSpace::TryAgain() {
+  const absl::MutexLock lock(&mu_);
+  paused_until_ = absl::ZeroDuration();
+}
+
+void RocksSpace::OnCompactionBegin(rocksdb::DB* /*db*/,
+                                   const rocksdb::CompactionJobInfo& /*info*/) {
+  running_compaction = {.space = weak_from_this()};
+}
+
+void RocksSpace::OnCompactionCompleted(rocksdb::DB* /*db*/,
+                                       const rocksdb::CompactionJobInfo& info) {
+  running_compaction = {};
+  if (!info.status.IsNoSpace()) return;
+  const absl::MutexLock lock(&mu_);
+  short_until_ = clock_->Monotonic() + kShortageShownFor;
+}
+
+}  // namespace etcdd::mvcc

@@ -1,0 +1,60 @@
+#pragma once
+
+// Keeps RocksDB's compactions from filling the disk. Nobody knows beforehand how much one will
+// write, so it fails when it has used up its share of the free space. That loses nothing: RocksDB
+// deletes its output, and tries again later.
+//
+// Thread-safe. Private to this folder.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/synchronization/mutex.h"
+#include "absl/time/time.h"
+#include "rocksdb/file_system.h"
+#include "rocksdb/listener.h"
+#include "rocksdb/write_buffer_manager.h"
+#include "server/base/clock.h"
+
+namespace etcdd::mvcc {
+
+class RocksSpace final : public rocksdb::EventListener,
+                         public std::enable_shared_from_this<RocksSpace> {
+ public:
+  RocksSpace(std::shared_ptr<rocksdb::FileSystem> files, std::string directory,
+             std::shared_ptr<const rocksdb::WriteBufferManager> memtables);
+
+  // The free space, without what the next flush and the next start need. Blocks.
+  uint64_t SpareBytes() const;
+  // False: a flush would not fit, or a compaction would fail at once. Blocks.
+  bool AllowsAttempt() const;
+  // Call it before each write to a table or blob file. Only a compaction's thread gets an error.
+  static rocksdb::IOStatus BeforeWrite(uint64_t bytes);
+
+  // Whether a compaction has failed for lack of space in the last seconds.
+  bool IsShort() const;
+  // After such a failure compactions fail at once, for a while or until the disk has more room.
+  // This ends that time.
+  void TryAgain();
+
+  // RocksDB calls both on the thread that does the work.
+  void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
+  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
+
+ private:
+  bool Allows(uint64_t written_bytes);
+
+  const std::shared_ptr<rocksdb::FileSystem> files_;
+  const std::string directory_;
+  const std::shared_ptr<const rocksdb::WriteBufferManager> memtables_;
+  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+
+  mutable absl::Mutex mu_;
+  absl::Duration short_until_ ABSL_GUARDED_BY(mu_);
+  absl::Duration paused_until_ ABSL_GUARDED_BY(mu_);
+  uint64_t too_few_bytes_ ABSL_GUARDED_BY(mu_) = 0;  // spare ones, which caused the pause
+};
+
+}  // namespace etcdd::mvcc

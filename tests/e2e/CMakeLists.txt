@@ -88,6 +88,9 @@ etcdd_e2e_test(NAME peer_names_test TIMEOUT 180)
 etcdd_e2e_test(NAME srv_test TIMEOUT 120)
 
 # storage/
+etcdd_e2e_test(NAME ageing_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME ageing_test AS ageing_slow WITH --seeds 30 -k seed TIMEOUT 3600 LABELS slow)
+etcdd_e2e_test(NAME power_cut_test TIMEOUT 3600 LABELS slow)
 etcdd_e2e_test(NAME corruption_test TIMEOUT 120)
 etcdd_e2e_test(NAME data_dir_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME disk_faults_test TIMEOUT 600 LABELS long)

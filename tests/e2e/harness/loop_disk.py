@@ -1,6 +1,8 @@
 """Real file systems on loop devices, which tests fill up and cut the power of. They need root."""
 
+import ctypes
 import fcntl
+import functools
 import os
 import shutil
 import struct
@@ -17,13 +19,23 @@ KINDS = {"ext4": (_EXT4, "loop,noinit_itable"),
 # ioctl_xfs_goingdown(2); ext4 has the same numbers.
 _SHUTDOWN = 0x8004587D
 _WITHOUT_LOG_FLUSH = 2
+_CLONE_NEWNS = 0x20000
+
+
+@functools.cache
+def _enter_own_mounts() -> bool:
+    """Otherwise another test's new namespace copies a mount, and keeps it alive after a cut."""
+    if ctypes.CDLL(None).unshare(_CLONE_NEWNS) != 0:
+        return False
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+    return True
 
 
 class LoopDisk:
     """A new file system at `path`. It is removed after the cleanups that `test` adds later."""
 
     def __init__(self, test: unittest.TestCase, size: int, kind: str = "ext4") -> None:
-        if os.geteuid() != 0 or not os.path.exists("/dev/loop-control"):
+        if not os.path.exists("/dev/loop-control") or not _enter_own_mounts():
             test.skipTest("needs root and loop devices")
         home = Path(tempfile.mkdtemp(prefix="etcdd-disk-"))
         test.addCleanup(shutil.rmtree, home)

@@ -16,6 +16,23 @@ is_on() {
   esac
 }
 
+# default_data_dir VOLUME: etcd's image keeps its data in NAME.etcd there, and ours at the top.
+default_data_dir() {
+  for dir in "$1" "$1/${ETCD_NAME:-default}.etcd"; do
+    if [ -d "$dir/member/snap" ]; then
+      echo "$dir"
+      return
+    fi
+  done
+  for dir in "$1"/* /etcd-data; do
+    # A directory that this user cannot enter may hold data too.
+    if [ -d "$dir/member/snap" ] || { [ "${dir%.etcd}" != "$dir" ] && [ ! -x "$dir" ]; }; then
+      refuse "the data in $dir would be ignored. Set ETCD_DATA_DIR to it, or move it away."
+    fi
+  done
+  echo "$1"
+}
+
 # Settings of Bitnami's image that the member would ignore. Their defaults pass.
 for name in ETCD_START_FROM_SNAPSHOT ETCD_DISASTER_RECOVERY; do
   ! is_on $name || refuse "$name is not supported. Use etcdutl snapshot restore, or" \
@@ -46,7 +63,8 @@ if [ -z "${ETCD_CONFIG_FILE:-}" ]; then
   # Where Bitnami's image has its volume, if there is one.
   data=/var/lib/etcd
   [ ! -d /bitnami/etcd ] || data=/bitnami/etcd/data
-  export ETCD_DATA_DIR="${ETCD_DATA_DIR:-$data}"
+  [ -n "${ETCD_DATA_DIR:-}" ] || ETCD_DATA_DIR=$(default_data_dir $data)
+  export ETCD_DATA_DIR
   export ETCD_LISTEN_CLIENT_URLS="${ETCD_LISTEN_CLIENT_URLS:-http://0.0.0.0:2379}"
   export ETCD_ADVERTISE_CLIENT_URLS="${ETCD_ADVERTISE_CLIENT_URLS:-http://127.0.0.1:2379}"
 fi

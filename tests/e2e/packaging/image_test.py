@@ -162,6 +162,17 @@ class ImageTest(backup_case.BackupTest):
         self.await_healthy(name)
         self.assertEqual(self.in_container(name, "etcdctl", "get", "from"), "from\netcd")
 
+    def test_a_volume_of_etcd_s_image_without_a_data_directory_setting(self):
+        stock = self.stock().start()
+        self.client(stock).put(b"from", b"etcd")
+        stock.terminate()
+        options = ["--volume", f"{stock.data_dir}:/var/lib/etcd/node1.etcd",
+                   "--env=ETCD_TAKE_OVER_ETCD_DATA=true"]
+        self.assert_start_refused("node1.etcd", *options)
+        name = self.container(options=[*options, "--env=ETCD_NAME=node1"])
+        self.await_healthy(name)
+        self.assertEqual(self.in_container(name, "etcdctl", "get", "from"), "from\netcd")
+
     def test_command_line_of_etcd_s_container_guide(self):
         name = self.container(
             "/usr/local/bin/etcd", "--data-dir=/etcd-data", "--name", "node1",

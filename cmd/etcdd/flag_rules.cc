@@ -183,6 +183,7 @@ void FillMember(const FlagValues& values, Config* config) {
   config->learners_max = values.Uint("max-learners");
   config->unsafe_no_fsync = values.Bool("unsafe-no-fsync");
   config->force_new_cluster = values.Bool("force-new-cluster");
+  config->force_bump_revisions = values.Uint("force-new-cluster-bump-amount");
   config->take_over_etcd_data = values.Bool("take-over-etcd-data");
   config->io_threads = values.Int("io-threads");
   config->memory_limit_bytes = values.Uint("memory-limit-bytes");

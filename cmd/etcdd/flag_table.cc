@@ -255,6 +255,9 @@ constexpr FlagRow kFlags[] = {
     {"memory-limit-bytes", T::kUint, "0", "", G::kOwn, S::kWorks,
      "memory limit of this process in bytes, at least 128 MiB; 0: the cgroup limit, or 75% of the "
      "machine's memory"},
+    {"force-new-cluster-bump-amount", T::kUint, "0", "", G::kOwn, S::kWorks,
+     "with --force-new-cluster, raise the revision by this amount and mark it compacted, so that "
+     "watchers list again"},
     {"backup-url", T::kString, "", "", G::kOwn, S::kWorks,
      "enable continuous backup, for point-in-time recovery, to file:///PATH or s3://BUCKET/PREFIX; "
      "use the same on all members"},

@@ -5,8 +5,6 @@
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/buckets.h"
 #include "mvcc/bolt/file_view.h"
-#include "mvcc/revision.h"
-#include "mvcc/store/record_facts.h"
 #include "raft/codec.h"
 #include "server/backup/data_dir_draft.h"
 #include "server/backup/new_members.h"
@@ -55,7 +53,7 @@ absl::Status RewriteBackend(const RestoreOptions& options, const std::vector<Mem
   server::DropAppliedRevision(batch.get());
   batch->Put(Bucket::kMeta, server::kTermKey, base::BigEndian64(kFirstTerm));
   if (options.bump_revisions > 0) {
-    ETCDD_RETURN_IF_ERROR(BumpRevision(*view, options.bump_revisions, *batch));
+    ETCDD_RETURN_IF_ERROR(server::BumpRevision(*view, options.bump_revisions, *batch));
   }
   return backend.Write(*batch);
 }
@@ -122,19 +120,6 @@ absl::Status RestoreWith(
   if (status.ok()) status = draft.Publish();
   if (!status.ok()) draft.Abandon();
   return status;
-}
-
-// One record without a key stands for the new revision, and everything up to it counts as
-// compacted; the first start finishes that.
-absl::Status BumpRevision(const mvcc::View& view, uint64_t by, mvcc::Batch& batch) {
-  ETCDD_ASSIGN_OR_RETURN(const int64_t last, mvcc::LastRevision(view));
-  if (by > static_cast<uint64_t>(INT64_MAX - last)) {
-    return absl::InvalidArgumentError(absl::StrCat("revision ", last, " cannot be raised by ", by));
-  }
-  const std::string raised = mvcc::EncodeRevision({last + static_cast<int64_t>(by), 0});
-  batch.Put(Bucket::kKey, raised, "");
-  batch.Put(Bucket::kMeta, "scheduledCompactRev", raised);
-  return absl::OkStatus();
 }
 
 }  // namespace etcdd::backup

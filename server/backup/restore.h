@@ -47,7 +47,4 @@ absl::Status RestoreWith(
     const Offline& offline, const server::DataDir& target,
     absl::FunctionRef<absl::Status(const std::string& path, MakeMember make_member)> make_backend);
 
-// Into `batch`, what RestoreOptions::bump_revisions does to the store in `view`.
-absl::Status BumpRevision(const mvcc::View& view, uint64_t by, mvcc::Batch& batch);
-
 }  // namespace etcdd::backup

@@ -46,6 +46,7 @@ etcdd_library(
     crc32c.h
     disk/descriptor.h
     disk/directories.h
+    disk/error_number.h
     disk/files.h
     disk/held_paths.h
     disk/volume.h

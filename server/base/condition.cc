@@ -27,6 +27,10 @@ absl::Span<const ConditionText> ConditionTexts() {
        "The alarm NOSPACE is in force, so the cluster refuses new data.",
        "Delete keys and compact, or raise --quota-backend-bytes. Then run `etcdctl defrag "
        "--cluster` and `etcdctl alarm disarm` (docs/operations.md, \"A full database\")."},
+      {"other_cluster", kCritical,
+       "The member is alone in its cluster, and a member of its --initial-cluster runs in another.",
+       "If its data is left over, stop it and move its data directory away. Otherwise correct "
+       "--initial-cluster."},
       {"member_unreachable", kWarning, "The member does not answer.",
        "Start it, or check its network. If its data is lost, replace it; that needs a quorum "
        "(docs/membership.md)."},
@@ -93,6 +97,15 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Run a time service on all machines."},
       {"settings_differ", kWarning, "Members run with different settings.",
        "Give all members the same, and restart them one at a time."},
+      {"force_flag_set", kWarning,
+       "The member was started with --force-new-cluster. Its next start may remove all others.",
+       "Remove the flag, and restart the member."},
+      {"other_data", kWarning, "The member's volume holds a second data directory.",
+       "If that one has your data, point --data-dir to it. Otherwise move it away, and restart the "
+       "member."},
+      {"member_replaced", kWarning,
+       "The member started without data within the last hour, and replaced itself.",
+       "Check that its volume is mounted. If its disk was lost, do nothing."},
       {"member_unknown", kUnknown, "The member runs, but does not report its conditions.",
        "Ask that member directly. If it runs etcd or an earlier release, finish the upgrade."},
       {"no_answer", kUnknown, "No endpoint has told its conditions.",

@@ -21,6 +21,7 @@ enum class ConditionKind : uint8_t {
   kAuditLogRefusesRequests,
   kKeyMemoryFull,
   kNoSpaceAlarm,
+  kOtherCluster,
   kMemberUnreachable,
   kPeerLinkDown,
   kMemberWaits,
@@ -47,6 +48,9 @@ enum class ConditionKind : uint8_t {
   kCertificateExpiresSoon,
   kClockSkew,
   kSettingsDiffer,
+  kForceFlagSet,
+  kOtherData,
+  kMemberReplaced,
   kMemberUnknown,
   kNoAnswer,
 };

@@ -125,6 +125,10 @@ absl::Status CheckDiscovery(const Config& config) {
 }
 
 absl::Status CheckLimits(const Config& config) {
+  constexpr uint64_t kBumpRevisionsMax = 1'000'000'000'000'000;  // leaves room for later writes
+  if (config.force_bump_revisions > kBumpRevisionsMax) {
+    return Invalid("--force-new-cluster-bump-amount must be at most ", kBumpRevisionsMax);
+  }
   if (config.compaction_batch_revisions <= 0) {
     return Invalid("--compaction-batch-limit must be >0 (set to ",
                    config.compaction_batch_revisions, ")");

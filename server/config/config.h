@@ -134,6 +134,7 @@ struct Config {
   uint64_t learners_max = 1;
   bool unsafe_no_fsync = false;
   bool force_new_cluster = false;
+  uint64_t force_bump_revisions = 0;  // counts only with force_new_cluster
   // Goes on with a data directory of etcd, keeping its files aside.
   bool take_over_etcd_data = false;
   // Threads for TLS with clients besides the loop; negative: by processors.

@@ -10,13 +10,41 @@
 #include "server/os/memory/memory_budget.h"
 
 namespace etcdd::server {
+namespace {
+
+constexpr absl::Duration kArchiveWaitBeforeForcing = absl::Seconds(3);
+
+auto OpenWithoutRetries(const BackupConfig& config) {
+  return objects::OpenObjectStore(
+      config.url, {.key_file = config.key_file, .retry_time = absl::ZeroDuration()});
+}
+
+}  // namespace
+
+absl::StatusOr<int64_t> ArchivedRevision(DaemonHost& host, const BackupConfig& config,
+                                         uint64_t cluster_id) {
+  if (config.url.empty()) return 0;
+  const auto read = [config, cluster_id]() -> absl::StatusOr<int64_t> {
+    ETCDD_ASSIGN_OR_RETURN(const auto store, OpenWithoutRetries(config));
+    ETCDD_ASSIGN_OR_RETURN(const archive::Catalog catalog, archive::ReadCatalog(*store));
+    int64_t newest = 0;
+    for (const archive::Timeline& timeline : catalog.timelines) {
+      if (timeline.id.cluster_id == cluster_id) newest = timeline.newest.revision;
+    }
+    return newest;
+  };
+  const absl::Duration end = host.clock().Monotonic() + kArchiveWaitBeforeForcing;
+  return os::DetachedCall<absl::StatusOr<int64_t>>(read).AwaitWhile(
+      [&] { return host.Wait(absl::Milliseconds(1)) && host.clock().Monotonic() < end; });
+}
 
 absl::Status ReadArchive(DaemonHost& host, const BackupConfig& config) {
   if (config.url.empty()) return absl::OkStatus();
   const auto is_empty = host.Await<bool>([config]() -> absl::StatusOr<bool> {
-    const objects::StoreOptions options{.key_file = config.key_file,
-                                        .retry_time = absl::ZeroDuration()};
-    ETCDD_ASSIGN_OR_RETURN(const auto store, objects::OpenObjectStore(config.url, options));
+    ETCDD_ASSIGN_OR_RETURN(const auto store, OpenWithoutRetries(config));
+    const absl::StatusOr<archive::Catalog> found = archive::ReadCatalog(*store);
+    if (found.ok()) return found->timelines.empty();
+    if (config.restores_if_empty) return found.status();
     // Only this check creates the directory of a new archive.
     ETCDD_RETURN_IF_ERROR(store->Check(objects::Access::kWrite));
     ETCDD_ASSIGN_OR_RETURN(const archive::Catalog catalog, archive::ReadCatalog(*store));

@@ -42,7 +42,6 @@
 #include "server/daemon/upkeep.h"
 #include "server/daemon/vitals.h"
 #include "server/discovery/discovery.h"
-#include "server/images/snapshot_installer.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/repair.h"
@@ -56,6 +55,7 @@
 #include "server/process/signals.h"
 #include "server/process/system.h"
 #include "server/rpc/services.h"
+#include "server/start/stop_reason.h"
 
 namespace etcdd::server {
 namespace {
@@ -65,6 +65,8 @@ constexpr int kDirectoryLost = -1;
 // EX_CONFIG. The unit for systemd does not restart after it: on an empty directory the member would
 // begin a new cluster.
 constexpr int kDirectoryLostExitCode = 78;
+// Whoever exchanges a directory may need several commands for it.
+constexpr absl::Duration kNewDirectoryDelay = absl::Seconds(1);
 
 // Has the process stop, with no repair, unless `lost` is OK.
 void StopIfLost(const absl::Status& lost, int* stop_signal) {
@@ -83,11 +85,16 @@ class Daemon {
  public:
   // `stop_signal` gets the signal that asks the process to stop.
   Daemon(const Config& config, std::shared_ptr<base::HeldPaths> held, const RepairCounts& repairs,
-         int* stop_signal)
+         RunHistory* history, int* stop_signal)
       : config_(config),
         dir_(config.data_dir, config.wal_dir),
         held_(std::move(held)),
+        history_(history),
         stop_signal_(*stop_signal) {
+    metrics_.AddGaugeFunction(
+        "etcdd_member_replaced_timestamp_seconds",
+        "When this process started without data and replaced its member; 0: it has not.", {},
+        [history] { return static_cast<double>(absl::ToUnixSeconds(history->replaced_at)); });
     for (const auto& [name, count] :
          {std::pair("storage", repairs.storage), std::pair("log", repairs.log)}) {
       metrics_
@@ -107,6 +114,11 @@ class Daemon {
       if (access_refused_) opened = WithOwnerAdvice(opened, dir_);
       if (server_ != nullptr) Close();
       if (stop_signal_ != 0) return 0;
+      if (IsRestart(opened)) {
+        ETCDD_LOG(kWarn, "this member restarts", {base::LogField(opened)});
+        failure_ = opened;
+        return 0;
+      }
       if (damage().has_value()) return 1;
       ETCDD_LOG(kFatal, "discovery failed", {base::LogField(opened)});
       return 1;
@@ -117,7 +129,7 @@ class Daemon {
     Close();
     return failure_.ok() || restarts() ? 0 : 1;
   }
-  bool restarts() const { return RestartsToLoad(failure_); }
+  bool restarts() const { return IsRestart(failure_); }
   // Why this member ended, if its files were found damaged.
   std::optional<repair::Damage> damage() const {
     return run_.has_value() && !access_refused_ ? run_->damage() : std::nullopt;
@@ -139,7 +151,8 @@ class Daemon {
     ETCDD_RETURN_IF_ERROR(
         audit_log_.Open(config_.audit_log, fs_.get(), server_, dispatcher_.get()));
     // BOOT-060: nobody is served before.
-    const bool check = run_->restarted() && config_.features.initial_corrupt_check;
+    const bool check =
+        run_->restarted() && !run_->is_isolated() && config_.features.initial_corrupt_check;
     return check ? CheckAtStart() : absl::OkStatus();
   }
 
@@ -155,6 +168,7 @@ class Daemon {
   MemberRun::Parts RunParts() {
     MemberRun::Parts parts;
     parts.host = &host_;
+    parts.history = history_;
     parts.server = ServerParts();
     parts.wal_background = wal_background_.get();
     parts.memory = memory_.budget();
@@ -170,6 +184,9 @@ class Daemon {
       return TakeOverDataDir(host_, config_, open_backend, &probes_);
     };
     parts.read_archive = [this] { return ReadArchive(host_, config_.backup); };
+    parts.archived_revision = [this](uint64_t cluster_id) {
+      return ArchivedRevision(host_, config_.backup, cluster_id);
+    };
     parts.restore = [this](const BootstrapOptions& cluster) {
       return RestoreArchive(host_, config_, cluster, memory_.budget().limit_bytes);
     };
@@ -264,8 +281,10 @@ class Daemon {
     SignalWatcher signals(&loop_, [this](int number) { BeginStop(number); });
     wal_space_.Start();
     data_space_.Start();
-    backup_.Start(&*run_);
-    host_.Serve(server_);
+    if (!run_->is_isolated()) {
+      backup_.Start(&*run_);
+      host_.Serve(server_);
+    }
     for (const Url& url : config_.listen_peer_urls) {
       ETCDD_LOG(kInfo, "serving peer traffic", {{"address", url.ToString()}});
     }
@@ -351,6 +370,7 @@ class Daemon {
   Config config_;  // fixed once discovery, if asked for, has answered
   const DataDir dir_;
   const std::shared_ptr<base::HeldPaths> held_;
+  RunHistory* const history_;
   int& stop_signal_;
   const std::unique_ptr<base::Clock> system_clock_ = base::NewSystemClock();
   const base::RecentClock clock_{system_clock_.get()};
@@ -410,6 +430,44 @@ absl::StatusOr<std::shared_ptr<void>> StartFailpointsIfLinked() {
   return nullptr;
 }
 
+// Runs and repairs the member in the directory that its path leads to now. Returns the exit code.
+int RunInDirectory(const Config& config, RunHistory* history, int* stop_signal) {
+  const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
+  // Through all runs and repairs, so that none of them works in another directory.
+  const auto held = HoldDataDir(DataDir(config.data_dir, config.wal_dir));
+  int code = 0;
+  const absl::Status repaired = RunAndRepair(
+      *clock,
+      [&](const RepairCounts& repairs) -> std::optional<repair::Damage> {
+        code = 0;
+        while (*stop_signal == 0) {  // it may have come in the last moment of a repair
+          Daemon daemon(config, held, repairs, history, stop_signal);
+          code = daemon.Run();
+          if (!daemon.restarts()) return *stop_signal == 0 ? daemon.damage() : std::nullopt;
+        }
+        return std::nullopt;
+      },
+      [&](const repair::Damage& damage) {
+        history->is_waiting = config.initial_cluster.size() > 1;
+        return RepairFiles(config, damage, held, *clock, stop_signal);
+      });
+  if (repaired.ok()) return code;
+  StopIfLost(held->Check(), stop_signal);
+  if (*stop_signal != 0) return 0;
+  ETCDD_LOG(kFatal, "discovery failed", {base::LogField(repaired)});
+  return 1;
+}
+
+// Whether a volume has come late. Either the member still waited, or it had replaced itself and the
+// path leads to the files of its former id.
+bool MayUseNewDirectory(const Config& config, const RunHistory& history) {
+  if (!config.IsAuto()) return false;
+  if (history.is_waiting) return true;
+  const DataDir dir(config.data_dir, config.wal_dir);
+  const auto owner = repair::FindOwner(*base::NewPosixFileSystem(), dir).value_or(std::nullopt);
+  return owner.has_value() && !owner->peer_urls.empty() && owner->member_id != history.member_id;
+}
+
 }  // namespace
 
 int RunDaemon(const Config& config) {
@@ -421,32 +479,17 @@ int RunDaemon(const Config& config) {
     ETCDD_LOG(kFatal, "failed to set failpoints", {base::LogField(failpoints.status())});
     return 1;
   }
-  const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
-  // Through all runs and repairs, so that none of them works in another directory.
-  const auto held = HoldDataDir(DataDir(config.data_dir, config.wal_dir));
+  RunHistory history;
   int stop_signal = 0;
-  int code = 0;
-  Config next_config = config;
-  const absl::Status repaired = RunAndRepair(
-      *clock,
-      [&](const RepairCounts& repairs) -> std::optional<repair::Damage> {
-        code = 0;
-        while (stop_signal == 0) {  // it may have come in the last moment of a repair
-          Daemon daemon(next_config, held, repairs, &stop_signal);
-          code = daemon.Run();
-          if (!daemon.restarts()) return stop_signal == 0 ? daemon.damage() : std::nullopt;
-          next_config.force_new_cluster = false;  // the operator has asked for that once
-        }
-        return std::nullopt;
-      },
-      [&](const repair::Damage& damage) {
-        return RepairFiles(next_config, damage, held, *clock, &stop_signal);
-      });
-  if (!repaired.ok()) StopIfLost(held->Check(), &stop_signal);
-  if (stop_signal == kDirectoryLost) return kDirectoryLostExitCode;
-  if (!repaired.ok()) {
-    code = stop_signal == 0 ? 1 : 0;
-    if (code != 0) ETCDD_LOG(kFatal, "discovery failed", {base::LogField(repaired)});
+  int code = RunInDirectory(config, &history, &stop_signal);
+  while (stop_signal == kDirectoryLost) {
+    if (!MayUseNewDirectory(config, history)) return kDirectoryLostExitCode;
+    ETCDD_LOG(kWarn, "this member starts again in the new directory");
+    // --force-new-cluster was not meant for these files.
+    history = RunHistory();
+    history.is_force_spent = true;
+    stop_signal = WaitForStop(kNewDirectoryDelay);
+    code = RunInDirectory(config, &history, &stop_signal);
   }
   if (code == 0 && stop_signal != 0) EndBySignal(stop_signal);
   return code;

@@ -3,6 +3,7 @@
 #include "server/base/check.h"
 #include "server/base/failpoint.h"
 #include "server/base/status_macros.h"
+#include "server/start/stop_reason.h"
 
 namespace etcdd::server {
 namespace {
@@ -12,8 +13,6 @@ constexpr char kRestartText[] =
     "connections and starts again from the snapshot";
 
 }  // namespace
-
-bool RestartsToLoad(const absl::Status& status) { return status.message() == kRestartText; }
 
 SnapshotInstaller::Sink SnapshotInstaller::Receive(const raft::Message& message) const {
   if (!lifetime_.token() || message.snapshot == nullptr || parts_.save == nullptr) {
@@ -44,7 +43,7 @@ absl::StatusOr<InstalledSnapshot> SnapshotInstaller::Load(uint64_t index,
   ETCDD_ASSIGN_OR_RETURN(image.backend, parts_.install(index));
   ETCDD_FAILPOINT(applyAfterOpenSnapshot);
   auto content = parts_.store->ReadContent(image.backend, room_bytes);
-  if (absl::IsResourceExhausted(content.status())) return absl::AbortedError(kRestartText);
+  if (absl::IsResourceExhausted(content.status())) return RestartError(kRestartText);
   ETCDD_ASSIGN_OR_RETURN(image.content, std::move(content));
   return image;
 }

@@ -30,9 +30,6 @@ struct InstalledSnapshot {
   std::shared_ptr<mvcc::StoreContent> content;
 };
 
-// Whether a member that has stopped with `status` is to run again, to load a snapshot.
-bool RestartsToLoad(const absl::Status& status);
-
 class SnapshotInstaller {
  public:
   using Sink = absl::StatusOr<std::unique_ptr<consensus::ImageSink>>;

@@ -5,84 +5,26 @@
 #include <utility>
 #include <vector>
 
-#include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
-#include "mvcc/backend/buckets.h"
 #include "server/base/api_error.h"
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
-#include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
-#include "server/lifecycle/joining/directory_id.h"
-#include "server/lifecycle/options.h"
-#include "server/lifecycle/repair/hidden_files.h"
 #include "server/lifecycle/repair/member_log.h"
-#include "server/lifecycle/repair/old_files.h"
 #include "server/member/cluster/members.h"
 #include "server/membership/cluster.h"
-#include "server/start/bootstrap_id_file.h"
-#include "server/start/cluster_release.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
+#include "server/start/stop_reason.h"
 
 namespace etcdd::server {
 namespace {
 
-// A data directory that another process holds is tried again this often; the operator hears of it
-// after the first second.
-constexpr absl::Duration kLockRetryInterval = absl::Milliseconds(200);
-constexpr absl::Duration kLockWarningAfter = absl::Seconds(1);
 // A member that has joined its cluster again asks this often for its vote.
 constexpr absl::Duration kRejoinInterval = absl::Seconds(1);
-
-constexpr char kRemovedText[] = "the member has been permanently removed from the cluster";
-
-// None if the storage cannot be read.
-repair::KnownMembers MembersIn(const mvcc::Backend* backend) {
-  if (backend == nullptr) return {};
-  membership::Cluster cluster(0, 0);
-  const absl::StatusOr<uint64_t> index = ReadConsistentIndex(*backend);
-  if (!index.ok() || !cluster.Restore(*backend->NewView()).ok()) return {};
-  // Until a member has published, the storage may hold only some of the founding members.
-  const auto has_published = [](const auto& one) { return !one.client_urls.empty(); };
-  if (std::ranges::none_of(cluster.members(), has_published)) return {};
-  repair::KnownMembers known{{}, *index};
-  for (const membership::Member& one : cluster.members()) known.urls[one.id] = one.peer_urls;
-  return known;
-}
-
-// A start reads little of the storage, and would miss a damaged block.
-absl::Status ReadAllRecords(const mvcc::View& view) {
-  for (const mvcc::Bucket bucket : mvcc::ReplicatedBuckets()) {
-    ETCDD_RETURN_IF_ERROR(
-        view.Scan(bucket, "", "", [](std::string_view, std::string_view) { return true; }));
-  }
-  return absl::OkStatus();
-}
-
-// A founder that was killed before its log was complete has told nobody of it, and begins again.
-// With the directory id, the mark is a founder's and not that of etcddutl.
-absl::Status DropUnfinishedLog(base::FileSystem& fs, const Config& config, const DataDir& dir) {
-  if (!fs.Exists(UnfinishedMarkPath(dir))) return absl::OkStatus();
-  const uint64_t id = joining::ReadDirectoryId(fs, config);
-  // A disk with another log may have been mounted since.
-  const auto owner = repair::FindOwner(fs, dir);
-  if (id == 0 || !owner.ok() || (owner->has_value() && (*owner)->member_id != id)) {
-    return absl::OkStatus();
-  }
-  ETCDD_ASSIGN_OR_RETURN(const auto lock, TryLockDataDir(fs, dir));
-  if (lock == nullptr) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(repair::RemoveMemberFiles(fs, dir));
-  return base::RemoveDurably(fs, UnfinishedMarkPath(dir));
-}
-
-// False if an operator has put the files of another member beside the note.
-bool IsAbout(const repair::Damage& note, const std::optional<repair::Owner>& owner) {
-  if (!owner.has_value()) return true;
-  const uint64_t id = note.cleared ? note.new_id : note.member_id;
-  return (id == 0 || id == owner->member_id) &&
-         (note.cluster_id == 0 || note.cluster_id == owner->cluster_id);
-}
+constexpr absl::Duration kPeerWatchInterval = absl::Seconds(1);
+constexpr absl::Duration kStoredPollInterval = absl::Milliseconds(10);
+constexpr absl::Duration kReplacementReportedFor = absl::Hours(1);
 
 }  // namespace
 
@@ -90,39 +32,27 @@ MemberRun::MemberRun(Config* config, Parts parts)
     : config_(*config),
       parts_(std::move(parts)),
       host_(*parts_.host),
+      history_(*parts_.history),
       fs_(host_.fs()),
       dir_(config_.data_dir, config_.wal_dir),
       storage_({&config_, &fs_, &host_.clock(), parts_.server.metrics, parts_.open_backend,
                 parts_.receive_state,
                 [this](const absl::Status& status) { OnDamagedRead(status); }}) {}
 
-absl::Status MemberRun::Open() {
-  ETCDD_RETURN_IF_ERROR(OpenDataDir());
-  ETCDD_RETURN_IF_ERROR(LockDataDir());
-  // A restore may have held the lock, and ended before it was complete.
-  ETCDD_RETURN_IF_ERROR(InspectDataDir(fs_, dir_).status());
-  ETCDD_ASSIGN_OR_RETURN(owner_, repair::FindOwner(fs_, dir_));
-  ETCDD_RETURN_IF_ERROR(ReadDamageNote());
-  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
-  const bool may_wait = HadWal() ? HasEmptyLog() : config_.IsAuto() || rejoins_.has_value();
-  if (parts_.listen && !may_wait) ETCDD_RETURN_IF_ERROR(parts_.listen());
-  ETCDD_RETURN_IF_ERROR(NoteDamage(OpenStorage()));
-  ETCDD_RETURN_IF_ERROR(CheckNoTwin());
-  if (may_wait) ETCDD_RETURN_IF_ERROR(NoteDamage(FindPlace()));
-  if (parts_.listen && may_wait) ETCDD_RETURN_IF_ERROR(parts_.listen());
-  ETCDD_RETURN_IF_ERROR(NoteDamage(OpenServer()));
-  place_ = repair::FindPlace(host_, dir_);
-  if (!doubted_note_.has_value()) return absl::OkStatus();
-  ETCDD_LOG(kWarn, "the damage that an earlier run has noted is not there; this member goes on",
-            {{"error", std::exchange(doubted_note_, std::nullopt)->found}});
-  return repair::RemoveNote(fs_, dir_);
-}
-
 void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
   server_->Start([this, on_ready = std::move(on_ready)]() mutable {
+    if (archived_revision_ > server_->store().revision()) {
+      ETCDD_LOG(
+          kWarn,
+          "the archive holds newer writes than this forced member; to keep them, stop it and run "
+          "`etcddutl backup restore`",
+          {{"archive-revision", archived_revision_}, {"revision", server_->store().revision()}});
+    }
+    if (is_isolated()) return RestartForBump();
     served_ = true;
     RecordOwner();
     on_ready();
+    if (config_.initial_cluster.size() > 1) WatchPeers();
     // Without `auto`, a learner that an operator has added is the operator's to promote.
     if (rejoins_ && (rejoins_->added_again || rejoins_->stays_learner.value_or(false))) {
       EndRejoin([] {});
@@ -138,287 +68,74 @@ void MemberRun::Stop(const absl::Status& status) {
 
 void MemberRun::Report(base::Conditions* out) const {
   if (!vote_delay_.empty()) out->push_back({base::ConditionKind::kLearnerWaits, vote_delay_});
+  if (history_.has_force_flag) out->push_back({base::ConditionKind::kForceFlagSet, ""});
+  const std::string& other_data = facts_.directory.other_data;
+  if (!other_data.empty()) out->push_back({base::ConditionKind::kOtherData, other_data});
+  if (history_.replaced_id != 0 &&
+      host_.clock().Wall() < history_.replaced_at + kReplacementReportedFor) {
+    out->push_back({base::ConditionKind::kMemberReplaced,
+                    absl::StrCat(dir_.root(), " lacked the data of member ",
+                                 base::LogId(history_.replaced_id))});
+  }
+  const auto other =
+      std::ranges::find(watched_peers_, SurveyedPeer::Kind::kOtherCluster, &SurveyedPeer::kind);
+  if (other == watched_peers_.end()) return;
+  out->push_back({base::ConditionKind::kOtherCluster,
+                  absl::StrCat(other->name, " is of cluster ", base::LogId(other->cluster_id))});
 }
 
-// --- The start -----------------------------------------------------------------------------------
-
-absl::Status MemberRun::OpenDataDir() {
-  ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(fs_, dir_));
-  ETCDD_RETURN_IF_ERROR(DropUnfinishedLog(fs_, config_, dir_));
-  ETCDD_RETURN_IF_ERROR(storage_.RepairVersionFile());
-  ETCDD_ASSIGN_OR_RETURN(DataDirFindings findings, InspectDataDir(fs_, dir_));
-  if (findings.kind == DataDirKind::kEtcd && parts_.take_over) {
-    ETCDD_ASSIGN_OR_RETURN(taken_over_, parts_.take_over());
-    ETCDD_ASSIGN_OR_RETURN(findings, InspectDataDir(fs_, dir_));
-  }
-  for (const std::string& name : findings.unknown_names) {
-    ETCDD_LOG(kWarn, "found invalid file under data directory",
-              {{"filename", name}, {"data-dir", dir_.root()}});
-  }
-  ETCDD_RETURN_IF_ERROR(CheckUsable(findings, dir_));
-  const bool empty = findings.kind == DataDirKind::kEmpty;
-  ETCDD_LOG(kInfo,
-            empty ? "Initialize and start etcd server" : "server has already been initialized",
-            {{"data-dir", dir_.root()}, {"dir-type", empty ? "empty" : "member"}});
-  if (!HadWal() && !parts_.discover && (config_.IsAuto() || !fs_.Exists(repair::NotePath(dir_)))) {
-    ETCDD_RETURN_IF_ERROR(CheckInitialCluster(config_));
-  }
-  ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
-  ETCDD_RETURN_IF_ERROR(fs_.CheckWritable(dir_.MemberDir()));
-  ETCDD_RETURN_IF_ERROR(fs_.CheckWritable(dir_.SnapDir()));
-  // Found out here and not at the next segment, when the member would have to stop.
-  return fs_.Exists(dir_.WalDir()) ? fs_.CheckWritable(dir_.WalDir()) : absl::OkStatus();
+void MemberRun::Close() {
+  // The next run checks that the database has the entries.
+  if (server_ != nullptr && is_isolated()) server_->store().backend()->Flush().IgnoreError();
+  server_.reset();
 }
 
-absl::Status MemberRun::LockDataDir() {
-  const absl::Duration begin = host_.clock().Monotonic();
-  bool warned = false;
-  while (true) {
-    ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
-    if (lock_ != nullptr) return absl::OkStatus();
-    const absl::Duration waited = host_.clock().Monotonic() - begin;
-    if (!warned && waited >= kLockWarningAfter) {
-      warned = true;
-      ETCDD_LOG(kWarn, "db file is flocked by another process, or taking too long",
-                {{"path", dir_.LockFile()}, {"took", base::LogDuration(waited)}});
-    }
-    if (!host_.Wait(kLockRetryInterval)) {
-      return absl::CancelledError("stopped while waiting for the data directory");
-    }
-  }
+void MemberRun::RestartForBump() {
+  parts_.server.strand->PostAfter(kStoredPollInterval, [this] {
+    if (server_->stopped()) return;
+    if (server_->store().holds_writes()) return RestartForBump();
+    history_.bump_after = {server_->applied_index(), server_->applied_term()};
+    server_->Fail(RestartError("it has applied its WAL, and bumps the revision next"));
+  });
 }
 
-absl::Status MemberRun::ReadDamageNote() {
-  ETCDD_ASSIGN_OR_RETURN(std::optional<repair::Damage> note, repair::ReadNote(fs_, dir_));
-  if (!note.has_value()) return absl::OkStatus();
-  if (!IsAbout(*note, owner_)) return repair::RemoveNote(fs_, dir_);
-  if (note->cleared) {
-    rejoins_ = std::move(note);
-    return absl::OkStatus();
-  }
-  if (note->added_again) {  // some files may have been set aside
-    damage_ = std::move(note);
-    damage_->removed = true;
-    return absl::FailedPreconditionError(damage_->found);
-  }
-  // With a new id the files may be half removed. The repair asks the others whether it still holds.
-  absl::Status found = note->new_id != 0 ? absl::DataLossError(note->found) : absl::OkStatus();
-  if (found.ok() && note->part == DamagedPart::kLog && !config_.force_new_cluster) {
-    found = repair::CheckLogAgain(fs_, dir_, *note);
-  }
-  if (found.ok()) doubted_note_ = note;
-  if (PartDamagedBy(found).has_value()) damage_ = note;
-  return found;
+void MemberRun::WatchPeers() {
+  if (server_->stopped()) return;
+  if (server_->cluster().members().size() > 1) return OnSurvey({});
+  SurveyPeers(*host_.peer_client(), PeersToSurvey(config_, {}), config_.timeouts(),
+              /*asks_for_quorum=*/false, [this](Survey peers) { OnSurvey(std::move(peers)); });
 }
 
-absl::Status MemberRun::OpenStorage() {
-  ETCDD_RETURN_IF_ERROR(NoteLostBootstrapId(fs_, dir_));
-  ETCDD_RETURN_IF_ERROR(storage_.Open());
-  if (!doubted_note_ || doubted_note_->part != DamagedPart::kStorage) return absl::OkStatus();
-  return ReadAllRecords(*storage_.backend()->NewView());
-}
-
-absl::Status MemberRun::CheckNoTwin() {
-  if (!owner_.has_value() || config_.force_new_cluster) return absl::OkStatus();
-  repair::Owner self = *owner_;
-  // The owner's file is as old as the last start of this release.
-  const repair::KnownMembers stored = MembersIn(storage_.backend().get());
-  const auto own = stored.urls.find(self.member_id);
-  if (own != stored.urls.end()) self.peer_urls = own->second;
-  // The member that these files belong to may be down now, and come back beside its copy.
-  for (const membership::Member& other : OtherMembers(config_)) {
-    if (!config_.IsAuto() || !other.HasAnyOf(self.peer_urls)) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        config_.data_dir, " holds the files of ", other.name, ", not of ", config_.name,
-        ". Mount the right disk. If this is a copy, empty the directory"));
-  }
-  if (own != stored.urls.end() && stored.urls.size() == 1) self.peer_urls.clear();
-  return repair::CheckNoTwin(host_, config_, self);
-}
-
-bool MemberRun::HadWal() const {
-  return wal::Wal::Exists(fs_, dir_.WalDir()) || fs_.Exists(dir_.WalEndFile());
-}
-
-// Such a log names no peer that could tell the member of its removal.
-bool MemberRun::HasEmptyLog() const {
-  if (!config_.IsAuto() || fs_.Exists(repair::OwnerPath(dir_))) return false;
-  const absl::StatusOr<repair::LogFacts> log = repair::ReadLogFacts(fs_, dir_);
-  return log.ok() && log->begin_index == 0 && log->last_index == 0;
-}
-
-absl::Status MemberRun::FindPlace() {
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ReadConsistentIndex(*storage_.backend()));
-  // With signs of a lost log the directory is not empty; OpenLog says so.
-  if (applied > 0 || (owner_ && !HadWal()) || doubted_note_.has_value()) return absl::OkStatus();
-  joining::Self self;
-  if (owner_.has_value()) self.empty_log_id = owner_->member_id;
-  if (rejoins_.has_value()) {
-    if (!config_.IsAuto()) self.cluster_id = rejoins_->cluster_id;
-    self.former_id = rejoins_->member_id;
-    self.id = rejoins_->new_id;
-    self.id_is_from_repair = self.id != 0;
-    self.others = rejoins_->others;
-  }
-  if (self.id_is_from_repair && config_.force_new_cluster) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "a repair has made this member ", base::LogId(self.id),
-        ", which has no data yet. Start it ",
-        "without --force-new-cluster. If the majority is lost, give that flag to another member"));
-  }
-  ETCDD_ASSIGN_OR_RETURN(new_place_, joining::FindPlace(host_, config_, std::move(self),
-                                                        {parts_.read_archive, nullptr, nullptr}));
-  if (new_place_->keeps_log) {
-    new_place_.reset();
-    return absl::OkStatus();
-  }
-  if (owner_.has_value()) {
-    // The wait was long enough for a disk to be mounted.
-    if (!HasEmptyLog()) return absl::FailedPreconditionError("the log has changed; start again");
-    storage_.Close();
-    ETCDD_RETURN_IF_ERROR(repair::RemoveMemberFiles(fs_, dir_));
-    ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
-    ETCDD_RETURN_IF_ERROR(storage_.Open());
-  }
-  if (const auto& cluster = new_place_->cluster) {
-    if (new_place_->id_is_from_repair) return absl::OkStatus();
-    const auto& release = cluster->release;
-    return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
-  }
-  host_.RefuseWith(new_place_->restores ? "this member restores the backup: the others wait for it"
-                                        : "this member founds its cluster");
-  ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs_, dir_, ""));
-  ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs_, UnfinishedMarkPath(dir_), ""));
-  return new_place_->restores ? Restore() : absl::OkStatus();
-}
-
-absl::Status MemberRun::Restore() {
-  storage_.Close();
-  lock_.reset();  // a restore takes it
-  ETCDD_RETURN_IF_ERROR(parts_.restore(NewLogOptions()));
-  ETCDD_RETURN_IF_ERROR(LockDataDir());
-  return storage_.Open();
-}
-
-BootstrapOptions MemberRun::NewLogOptions() const {
-  BootstrapOptions options = LogOptions(config_, parts_.memory, parts_.server.metrics);
-  if (!new_place_.has_value()) return options;
-  options.force_new_cluster = false;
-  options.join = new_place_->cluster;
-  for (const membership::Member& founder : new_place_->founders) {
-    if (founder.id != new_place_->id) {
-      options.others.push_back(founder);
-      continue;
-    }
-    // All founders must write the same entries.
-    options.member_id = founder.id;
-    options.name = founder.name;
-    options.peer_urls = founder.peer_urls;
-  }
-  return options;
-}
-
-absl::Status MemberRun::DiscoverCluster() {
-  if (!parts_.discover || rejoins_.has_value()) return absl::OkStatus();
-  if (HadWal()) {
-    ETCDD_LOG(kWarn,
-              "discovery token is ignored since cluster already initialized; "
-              "valid logs are found",
-              {{"wal-dir", dir_.WalDir()}});
-    return absl::OkStatus();
-  }
-  ETCDD_ASSIGN_OR_RETURN(config_, parts_.discover());
-  return CheckInitialCluster(config_);
-}
-
-absl::Status MemberRun::AskOthers(BootstrapOptions* bootstrap) {
-  const auto ask = absl::bind_front(&Host::Ask, &host_);
-  if (owner_.has_value() || doubted_note_.has_value()) {
-    return LogDamage(absl::NotFoundError(
-        absl::StrCat("there is no WAL in ", dir_.WalDir(), ", but this member had one")));
-  }
-  if (config_.initial_cluster_state == "existing") {
-    ETCDD_ASSIGN_OR_RETURN(bootstrap->join,
-                           JoinCluster(config_, ask, absl::bind_front(&Host::SameUrls, &host_)));
-    const auto& release = bootstrap->join->release;
-    return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
-  }
-  ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs_, dir_, ""));
-  bootstrap->others = OtherMembers(config_);
-  return CheckNotBootstrapped(config_, ask);
-}
-
-absl::StatusOr<Bootstrapped> MemberRun::OpenLog() {
-  ETCDD_RETURN_IF_ERROR(DiscoverCluster());
-  BootstrapOptions bootstrap = NewLogOptions();
-  bootstrap.backend_existed = storage_.backend_existed();
-  bootstrap.backend_path = storage_.backend_path();
-  bootstrap.wal.clock = &host_.clock();
-  bootstrap.wal.background = parts_.wal_background;
-  if (parts_.tune_log) parts_.tune_log(&bootstrap);
-  // With data and no log there is nothing to ask: Bootstrap says what is wrong.
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ReadConsistentIndex(*storage_.backend()));
-  if (!HadWal() && applied == 0 && !new_place_) ETCDD_RETURN_IF_ERROR(AskOthers(&bootstrap));
-  ETCDD_ASSIGN_OR_RETURN(Bootstrapped member, Bootstrap(fs_, bootstrap, *storage_.backend()));
-  for (const std::string& path : {UnfinishedMarkPath(dir_), joining::DirectoryIdPath(dir_)}) {
-    if (fs_.Exists(path)) ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs_, path));
-  }
-  return member;
-}
-
-absl::Status MemberRun::OpenServer() {
-  ETCDD_ASSIGN_OR_RETURN(Bootstrapped member, OpenLog());
-  restarted_ = member.restarted;
-  ETCDD_LOG(kInfo, restarted_ ? "restarting local member" : "starting local member",
-            {{"cluster-id", base::LogId(member.cluster_id)},
-             {"local-member-id", base::LogId(member.member_id)},
-             {"commit-index", member.storage->hard_state().commit}});
-  EtcdServerOptions options = ServerOptions(config_, parts_.memory);
-  if (member.storage->hard_state().term == kFoundingTerm && !config_.force_new_cluster &&
-      fs_.Exists(RestoredMarkPath(dir_))) {
-    const auto ask = absl::bind_front(&Host::Ask, &host_);
-    ETCDD_RETURN_IF_ERROR(
-        CheckFormerClusterStopped(config_, member.member_id, InCluster(member.cluster_id, ask)));
-  }
-  // After the forced change is in the WAL: without it the member must keep its cluster's id.
-  ETCDD_ASSIGN_OR_RETURN(
-      options.bootstrap_id,
-      OpenBootstrapId(fs_, dir_, member, *storage_.backend()->NewView(),
-                      restarted_ && config_.force_new_cluster, *parts_.server.random));
-  ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, member.cluster_id, member.member_id));
-  ETCDD_ASSIGN_OR_RETURN(
-      options.joined_release,
-      ReleaseAtStart(host_, config_, member, *storage_.backend()->NewView(), taken_over_));
-  ETCDD_ASSIGN_OR_RETURN(options.etcd_log_end, EtcdLogEnd(fs_, dir_, member.storage->LastIndex()));
-  if (parts_.tune_server) parts_.tune_server(&options);
-  host_.Connect({member.member_id, member.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
-                 membership::ReleaseText(options.joined_release.value_or(
-                     membership::NewestRelease(membership::kOwnLevel)))});
-
-  EtcdServerParts parts = parts_.server;
-  ETCDD_ASSIGN_OR_RETURN(tokens_, NewTokenProvider(config_, fs_, *parts.clock, *parts.random));
-  parts.tokens = tokens_.get();
-  storage_.AddTo(&parts);
-  parts.save_identity = [this](const auto& self) { return WriteIdentity(fs_, dir_, self); };
-  parts.on_removed = [this] {
-    // A member that has served stops: whoever replaces it may still be about to empty its disk.
-    // With `auto` it waits instead, and keeps its files until it is added again.
-    if (!served_ || config_.IsAuto()) {
-      NoteDamage(absl::FailedPreconditionError(kRemovedText)).IgnoreError();
-    }
-    parts_.server.on_removed();
-  };
-  parts.on_fatal = [this](const absl::Status& status) {
-    parts_.server.on_fatal(NoteDamage(status));
-  };
-  ETCDD_ASSIGN_OR_RETURN(
-      server_, EtcdServer::Create(std::move(parts), std::move(options), std::move(member)));
-  storage_.Close();  // the server's from now on
-  server_->SetNetwork(host_.transport(), host_.peer_client());
-  return absl::OkStatus();
+void MemberRun::OnSurvey(Survey peers) {
+  if (server_ == nullptr || server_->stopped()) return;
+  parts_.server.strand->PostAfter(kPeerWatchInterval, [this] { WatchPeers(); });
+  const auto& members = server_->cluster().members();
+  watched_peers_ = members.size() == 1 ? std::move(peers) : Survey();
+  if (!config_.IsAuto() || watched_peers_.empty()) return;
+  repair::LogFacts alone;
+  alone.voters = {members.front().id};
+  alone.own_urls = members.front().peer_urls;
+  const absl::Status leftover = CheckNotLeftOver(config_, alone.own_urls, watched_peers_);
+  if (leftover.ok()) return;
+  history_.leftover.emplace(std::move(alone), watched_peers_);
+  server_->Fail(RestartError(leftover.message()));
 }
 
 // --- Damage --------------------------------------------------------------------------------------
+
+repair::KnownMembers MemberRun::StoredMembers() const {
+  const mvcc::Backend* const backend = storage_.backend().get();
+  if (backend == nullptr) return {};
+  membership::Cluster cluster(0, 0);
+  const absl::StatusOr<uint64_t> index = ReadConsistentIndex(*backend);
+  if (!index.ok() || !cluster.Restore(*backend->NewView()).ok()) return {};
+  // Until a member has published, the storage may hold only some of the founding members.
+  const auto has_published = [](const auto& one) { return !one.client_urls.empty(); };
+  if (std::ranges::none_of(cluster.members(), has_published)) return {};
+  repair::KnownMembers known{{}, *index};
+  for (const membership::Member& one : cluster.members()) known.urls[one.id] = one.peer_urls;
+  return known;
+}
 
 void MemberRun::OnDamagedRead(const absl::Status& status) {
   if (damage_told_.exchange(true)) return;
@@ -429,9 +146,9 @@ void MemberRun::OnDamagedRead(const absl::Status& status) {
 }
 
 absl::Status MemberRun::NoteDamage(absl::Status status) {
-  const bool removed = repair::SaysRemoved(status);
+  const bool removed = IsRemoval(status);
   const auto part = removed ? DamagedPart::kLog : PartDamagedBy(status);
-  if (!part.has_value() || config_.force_new_cluster) return status;
+  if (!part.has_value() || (config_.force_new_cluster && !served_)) return status;
   repair::Damage& damage = damage_.emplace();
   damage.part = *part;
   damage.removed = removed;
@@ -442,7 +159,7 @@ absl::Status MemberRun::NoteDamage(absl::Status status) {
     if (removed) damage.cluster_id = note->cluster_id;
   }
   if (*part == DamagedPart::kLog) {
-    damage.stored = MembersIn(storage_.backend().get());
+    damage.stored = StoredMembers();
     damage.applied_index = damage.stored.index;
   } else {
     damage.cleared = rejoins_.has_value();

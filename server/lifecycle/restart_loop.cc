@@ -3,6 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "server/base/status_macros.h"
+#include "server/start/stop_reason.h"
 
 namespace etcdd::server {
 namespace {
@@ -28,7 +29,7 @@ absl::Status RunAndRepair(
       const absl::Status joins = repair(*damage).status();
       if (joins.ok()) continue;
       // A server that hears of its removal has logged it, and ends without an error (CLUS-030).
-      const bool logged = damage->found_while_running && joins.message() == damage->found;
+      const bool logged = damage->found_while_running && IsRemoval(joins);
       return logged ? absl::OkStatus() : joins;
     }
     in_vain = clock.Monotonic() - began < kRepairedInVain ? in_vain + 1 : 1;

@@ -46,10 +46,6 @@ absl::StatusOr<std::unique_ptr<mvcc::Backend>> MemberStorage::OpenBackend(
 }
 
 absl::Status MemberStorage::RepairVersionFile() const {
-  const absl::StatusOr<DataDirFindings> findings = InspectDataDir(fs_, dir_);
-  const bool lost =
-      findings.ok() ? findings->kind == DataDirKind::kUnknown : absl::IsDataLoss(findings.status());
-  if (!lost) return absl::OkStatus();
   ETCDD_ASSIGN_OR_RETURN(const BackendDir current, CurrentBackendDir(fs_, dir_.SnapDir()));
   // A backend opens only if its own record names this format.
   if (!fs_.Exists(base::JoinPath(current.path, "CURRENT")) || !OpenBackend(current.path).ok()) {

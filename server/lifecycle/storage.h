@@ -50,7 +50,7 @@ class MemberStorage {
   };
   explicit MemberStorage(Parts parts);
 
-  // Writes a damaged or missing version file again, if the backend shows the format.
+  // Writes the version file again, if the backend shows the format.
   absl::Status RepairVersionFile() const;
   // Removes what interrupted work left, opens the backend, and brings it to where the WAL's newest
   // snapshot is. Requires: the data directory is locked by this process.

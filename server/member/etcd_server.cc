@@ -30,6 +30,7 @@
 #include "server/member/status/overview.h"
 #include "server/member/status/top.h"
 #include "server/start/damage.h"
+#include "server/start/stop_reason.h"
 #include "server/upkeep/compaction_runner.h"
 #include "server/upkeep/defragmenter.h"
 
@@ -413,7 +414,7 @@ void EtcdServer::StopAsRemoved() {
 
 void EtcdServer::Fail(const absl::Status& status) {
   if (own_.stopped) return;
-  if (RestartsToLoad(status)) {
+  if (IsRestart(status)) {
     ETCDD_LOG(kWarn, "this member restarts", {base::LogField(status)});
   } else {
     ETCDD_LOG(kFatal, "this member cannot go on and stops", {base::LogField(status)});

@@ -14,6 +14,7 @@
 #include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/config/url.h"
 #include "server/member/cluster/members.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/local_member.h"
@@ -35,6 +36,13 @@ std::string SignedText(const ReplacementRequest& request) {
 }
 
 std::string NameOf(uint64_t id) { return absl::StrCat("member ", base::LogId(id)); }
+
+bool HasOnlyTlsUrls(const membership::Member& member) {
+  return std::ranges::all_of(member.peer_urls, [](const std::string& text) {
+    const absl::StatusOr<Url> url = ParseUrl(text);
+    return url.ok() && url->IsTls();
+  });
+}
 
 // One request. Each step judges the cluster anew, since anything may have changed in its wait.
 class Replacement : public std::enable_shared_from_this<Replacement> {
@@ -85,6 +93,13 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     }
     if (!membership::IsJoinProof(request_.proof, rules->key, SignedText(request_))) {
       return absl::PermissionDeniedError("it has another --initial-cluster-token or join secret");
+    }
+    if (!HasOnlyTlsUrls(*request_.joiner) &&
+        std::ranges::any_of(cluster_.members(), HasOnlyTlsUrls)) {
+      return absl::FailedPreconditionError(
+          "the cluster has peer TLS, and the new member has a peer URL without it. Use https://, "
+          "or "
+          "add the member with `etcdctl member add`");
     }
     if (rules->has_secret || rules->verifies_certificates) return absl::OkStatus();
     if (!rules->has_tls && !server_.auth().enabled()) return absl::OkStatus();
@@ -197,15 +212,29 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
                });
   }
 
+  // --max-learners limits growth. A replacement adds no member, so other learners do not delay it.
+  uint64_t LearnersMax(const membership::Member& place) const {
+    const uint64_t by_flag = members_.learners_max();
+    // Older programs apply their own limit, which is 1 or more.
+    if (by_flag == 0 || versions_.beside_etcd() || versions_.MayBeBesideFirstRelease()) {
+      return std::min<uint64_t>(by_flag, 1);
+    }
+    const auto was_here = [&](uint64_t id) {
+      const membership::Member* const vacancy = members_.Vacancy(id);
+      return vacancy != nullptr && vacancy->HasAnyOf(place.peer_urls);
+    };
+    const bool replaces = cluster_.member(place.id) != nullptr ||
+                          std::ranges::any_of(cluster_.removed_ids(), was_here);
+    return replaces ? UINT32_MAX : by_flag;
+  }
+
   absl::Status CheckRoomForLearner(const membership::Member& former) const {
-    uint64_t room = members_.learners_max();
+    const uint64_t room = LearnersMax(former);
     if (room == 0) {
       return absl::FailedPreconditionError(
           "a repair adds a learner, and the other members allow none. Start them with "
           "--max-learners 1, and then this member");
     }
-    // Older programs apply their own limit, which is 1 or more.
-    if (versions_.beside_etcd() || versions_.MayBeBesideFirstRelease()) room = 1;
     std::vector<uint64_t> taken = cluster_.Learners();
     std::erase(taken, former.id);
     // A vacancy is promised a learner. Two vacancies must not wait for each other.
@@ -265,7 +294,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     ETCDD_CHECK(request_.joiner.has_value() || cluster_.IsRemoved(former.id));
     const membership::Member learner = request_.joiner.value_or(
         membership::Member{SuccessorId(former.is_learner), "", former.peer_urls, {}, true});
-    members_.ProposeAddition(learner,
+    members_.ProposeAddition(learner, std::max(members_.learners_max(), LearnersMax(former)),
                              [this, self = shared_from_this(),
                               was_learner = former.is_learner](absl::StatusOr<uint64_t> id) {
                                if (!id.ok())

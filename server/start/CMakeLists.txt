@@ -19,6 +19,7 @@ etcdd_library(
     force_new_cluster.h
     host.h
     join.h
+    stop_reason.h
   DEPENDS
     absl::status
     absl::statusor

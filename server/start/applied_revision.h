@@ -19,6 +19,8 @@ namespace etcdd::server {
 void PutAppliedRevision(uint64_t index, const mvcc::Store& store, mvcc::Batch* batch);
 // For a backend whose progress is written anew.
 void DropAppliedRevision(mvcc::Batch* batch);
+// Into `batch`: raises the revision of the store in `view`, and marks it compacted.
+absl::Status BumpRevision(const mvcc::View& view, uint64_t by, mvcc::Batch& batch);
 
 // DataLoss when the backend had another revision at `index` than the store that was read from it,
 // or other records. Says nothing about the progress that releases without this record wrote.

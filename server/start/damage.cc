@@ -1,11 +1,11 @@
 #include "server/start/damage.h"
 
-#include <system_error>
+#include <cerrno>
 #include <utility>
 
 #include "absl/strings/cord.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/disk/error_number.h"
 
 namespace etcdd::server {
 namespace {
@@ -17,8 +17,7 @@ constexpr char kLog[] = "log";
 }  // namespace
 
 absl::Status DamageOf(DamagedPart part, absl::Status status) {
-  if (part == DamagedPart::kLog &&
-      absl::StrContains(status.message(), std::system_category().message(EIO))) {
+  if (part == DamagedPart::kLog && base::HasErrno(status, EIO)) {
     return absl::InternalError(absl::StrCat(
         status.message(), ". The disk may be away for a while: see `dmesg`, and start the member ",
         "again. If the error stays, run `etcddutl check` and replace the member"));

@@ -69,6 +69,7 @@ etcdd_e2e_test(NAME quota_test TIMEOUT 180)
 etcdd_e2e_test(NAME usage_releases_test TIMEOUT 1800 LABELS long)
 
 # cluster/
+etcdd_e2e_test(NAME auto_accidents_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME auto_admission_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME auto_membership_test AS auto_membership_short WITH -k smoke TIMEOUT 180)
 etcdd_e2e_test(NAME auto_membership_test TIMEOUT 1800 LABELS long)

@@ -339,16 +339,15 @@ TEST_F(RepairScenario, RepairGoesOnWhenItsHelperDiesBetweenTheTwoChanges) {
   Finish();
 }
 
-TEST_F(RepairScenario, RepairWaitsForThePlaceOfALearner) {
+TEST_F(RepairScenario, LearnerDoesNotDelayARepair) {
   Start(3);
   SimMember* const damaged = Follower();
   SimMember* const learner = Grow(/*is_learner=*/true);
   const uint64_t id = DamageLog(damaged);
   Restart(damaged);
-  RunFor(absl::Seconds(30));
-  EXPECT_TRUE(IsListed(id));
-  ASSERT_TRUE(Promote(Leader(), IdOf(learner)).ok());
   ASSERT_TRUE(WaitUntilWhole(damaged));
+  EXPECT_FALSE(IsListed(id));
+  ASSERT_TRUE(Promote(Leader(), IdOf(learner)).ok());
   Finish();
 }
 

@@ -9,11 +9,11 @@
 #include "server/base/metrics.h"
 #include "server/http/peer_pages.h"
 #include "server/images/image_transfer.h"
-#include "server/images/snapshot_installer.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/repair/repair.h"
 #include "server/lifecycle/restart_loop.h"
 #include "server/metrics/server_metrics.h"
+#include "server/start/stop_reason.h"
 #include "tests/sim/sim_host.h"
 
 namespace etcdd::sim {
@@ -52,6 +52,7 @@ struct SimMember::Run {
   server::MemberRun::Parts Parts(SimMember* member) {
     server::MemberRun::Parts parts;
     parts.host = &host;
+    parts.history = member->history_;
     parts.server.strand = &host.loop();
     parts.server.wal_strand = &*wal;
     parts.server.background = &*background;
@@ -194,12 +195,14 @@ bool SimMember::Block() {
 }
 
 absl::Status SimMember::Main() {
+  server::RunHistory history;
+  history_ = &history;
   absl::Status end;
   const absl::Status repaired = server::RunAndRepair(
       clock_,
       [&](const server::RepairCounts&) {
         std::optional<repair::Damage> damage;
-        for (bool again = true; again && !killed_; again = server::RestartsToLoad(end)) {
+        for (bool again = true; again && !killed_; again = server::IsRestart(end)) {
           end = RunOnce(&damage);
         }
         return killed_ ? std::nullopt : damage;
@@ -232,6 +235,11 @@ absl::Status SimMember::RunOnce(std::optional<repair::Damage>* damage) {
 }
 
 void SimMember::Serve(Run& run) {
+  if (run.run.is_isolated()) {
+    run.host.loop().Post([&run] { run.run.Start([] {}); });
+    Block();
+    return;
+  }
   run_ = &run;
   server_ = run.run.server();
   strand_ = &run.host.loop();

@@ -36,6 +36,10 @@
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_network.h"
 
+namespace etcdd::server {
+struct RunHistory;
+}  // namespace etcdd::server
+
 namespace etcdd::sim {
 
 class SimMember;
@@ -177,6 +181,7 @@ class SimMember {
   // Of the process.
   std::optional<base::PausableWork> process_;  // while it is alive
   server::Config config_;
+  server::RunHistory* history_ = nullptr;  // on its stack
   absl::Status exit_;
   uint64_t wakes_ = 0;  // counts, so that a wake-up that is late is dropped
   bool killed_ = false;

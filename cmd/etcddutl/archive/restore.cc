@@ -88,7 +88,7 @@ absl::StatusOr<replay::Rebuilt> MakeBackupFile(const RestoreRequest& request,
                           const archive::Position& /*end*/, uint64_t raise_by) {
     if (raise_by > 0) {
       const std::unique_ptr<mvcc::Batch> batch = backend->NewBatch();
-      ETCDD_RETURN_IF_ERROR(backup::BumpRevision(*backend->NewView(), raise_by, *batch));
+      ETCDD_RETURN_IF_ERROR(server::BumpRevision(*backend->NewView(), raise_by, *batch));
       server::DropAppliedRevision(batch.get());
       ETCDD_RETURN_IF_ERROR(backend->Write(*batch));
     }

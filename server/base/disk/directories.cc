@@ -1,9 +1,8 @@
 #include "server/base/disk/directories.h"
 
 #include <cerrno>
-#include <system_error>
 
-#include "absl/strings/match.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
 
@@ -45,7 +44,7 @@ absl::Status MoveContents(FileSystem& fs, const std::string& from, const std::st
 
 absl::Status MoveFile(FileSystem& fs, const std::string& from, const std::string& to) {
   absl::Status moved = fs.Rename(from, to);
-  if (absl::EndsWith(moved.message(), std::system_category().message(EXDEV))) {
+  if (HasErrno(moved, EXDEV)) {
     ETCDD_ASSIGN_OR_RETURN(const auto file, fs.Open(from, OpenMode::kRead));
     moved = CopyFile(fs, *file, to);
   }

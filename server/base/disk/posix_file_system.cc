@@ -15,6 +15,7 @@
 #include "server/base/check.h"
 #include "server/base/disk/descriptor.h"
 #include "server/base/disk/directories.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/disk/held_paths.h"
 #include "server/base/disk/volume.h"
 #include "server/base/file_system.h"
@@ -48,8 +49,8 @@ absl::Status SystemError(int error, const char* act, const std::string& path) {
     default:
       break;
   }
-  return absl::Status(code,
-                      absl::StrCat(act, " ", path, ": ", std::system_category().message(error)));
+  return WithErrno(
+      error, {code, absl::StrCat(act, " ", path, ": ", std::system_category().message(error))});
 }
 
 // For what HeldPaths returns.
@@ -75,7 +76,7 @@ class PosixFile final : public File {
         out->clear();
         const absl::Status failed = SystemError(error, "read", path_);
         // A block that the disk cannot read is as lost as one with a wrong checksum.
-        return error == EIO ? absl::DataLossError(failed.message()) : failed;
+        return error == EIO ? WithErrno(EIO, absl::DataLossError(failed.message())) : failed;
       }
       if (got == 0) break;
       done += static_cast<size_t>(got);

@@ -16,6 +16,7 @@
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/membership/join_key.h"
 #include "server/start/join.h"
+#include "server/start/stop_reason.h"
 
 namespace etcdd::joining {
 namespace {
@@ -29,9 +30,18 @@ constexpr int kRequestsToReplace = 2;
 constexpr absl::Duration kOwnUrlWaitMax = absl::Seconds(30);
 // A listing of the archive may cost money.
 constexpr absl::Duration kArchiveInterval = absl::Seconds(5);
+// A peer that dials may pause, or restart.
+constexpr absl::Duration kDialCountsFor = absl::Seconds(5);
 constexpr size_t kReasonBytesMax = 2000;
 constexpr char kThisMember[] = "this member";
 constexpr char kEmptyPrefix[] = "this member is empty, id ";
+constexpr char kRemovedPrefix[] = "this member waits to be added again, attempt ";
+
+// Follows the proof of an empty member. etcdd 1.0 always consents, and sends the last form.
+const char* ConsentText(Consent consent) {
+  if (consent == Consent::kNothing) return ", no consent, attempt ";
+  return consent == Consent::kRestore ? ", only a restore, attempt " : ", attempt ";
+}
 
 class Joiner {
  public:
@@ -49,6 +59,7 @@ class Joiner {
       if (!place.has_value()) continue;
       place->id_is_from_repair =
           self_.id_is_from_repair && place->cluster && place->cluster->member_id == self_.id;
+      if (place->cluster.has_value()) place->replaced_id = replaced_id_;
       return *std::move(place);
     }
   }
@@ -62,8 +73,10 @@ class Joiner {
       switch (step.action) {
         case kStop:
           return absl::FailedPreconditionError(step.reason);
+        case kStopAsRemoved:
+          return server::RemovalError(step.reason);
         case kWait:
-          ETCDD_RETURN_IF_ERROR(Wait(step.reason, view.archive.has_value()));
+          ETCDD_RETURN_IF_ERROR(Wait(step.reason, step.consent));
           return std::nullopt;
         case kAsk: {
           ETCDD_ASSIGN_OR_RETURN(const bool added, AskToBeAdded(&view));
@@ -71,7 +84,7 @@ class Joiner {
           break;
         }
         case kReadArchive:
-          view.archive = hooks_.read_archive ? hooks_.read_archive() : absl::OkStatus();
+          view.archive = ReadArchive();
           break;
         case kTakeNewId:
           ETCDD_RETURN_IF_ERROR(TakeDirectoryId());
@@ -109,7 +122,16 @@ class Joiner {
     return host_.Wait(duration) ? absl::OkStatus() : absl::CancelledError("asked to stop");
   }
 
-  absl::Status Wait(const std::string& reason, bool for_archive) {
+  absl::Status ReadArchive() {
+    if (hooks_.read_archive && host_.clock().Monotonic() >= archive_due_) {
+      archive_ = hooks_.read_archive();
+      archive_due_ = host_.clock().Monotonic() + kArchiveInterval;
+    }
+    return archive_;
+  }
+
+  absl::Status Wait(const std::string& reason, Consent consent) {
+    consent_ = consent;
     const std::string earlier = reason_;
     reason_ = reason.substr(0, std::min(reason.find_last_not_of("; ") + 1, kReasonBytesMax));
     if (!base::IsUtf8(reason_)) reason_ = absl::CHexEscape(reason_);
@@ -126,7 +148,7 @@ class Joiner {
         ETCDD_LOG(kWarn, "this member waits to join or found a cluster", {{"error", reason_}});
       }
     }
-    ETCDD_RETURN_IF_ERROR(Pause(for_archive ? kArchiveInterval : kRetryInterval));
+    ETCDD_RETURN_IF_ERROR(Pause(kRetryInterval));
     return hooks_.check_files ? hooks_.check_files() : absl::OkStatus();
   }
 
@@ -159,9 +181,9 @@ class Joiner {
     if (self_.files == OldFiles::kDamagedLog) {
       token_ = server::kRepairTokenPrefix;
     } else if (self_.files == OldFiles::kNone && config_.IsAuto()) {
-      token_ = EmptyText(config_.name, self_.id) + ", attempt ";
+      token_ = EmptyText(config_.name, self_.id) + ConsentText(consent_);
     } else {
-      token_ = "this member waits to be added again, attempt ";
+      token_ = kRemovedPrefix;
     }
     absl::StrAppend(&token_, base::LogId(attempt_), ": ", reason_);
     host_.RefuseWith(token_);
@@ -207,9 +229,14 @@ class Joiner {
     }
     // With a list of one, nothing can show later that this cluster is gone.
     const uint64_t caller = host_.TakeCallingCluster();
-    if (caller != 0 || config_.initial_cluster.size() > 1) dialled_by_ = caller;
+    const absl::Duration now = host_.clock().Monotonic();
+    if (caller != 0 || (config_.initial_cluster.size() > 1 && now > dialled_at_ + kDialCountsFor)) {
+      dialled_by_ = caller;
+      dialled_at_ = now;
+    }
     view.dialled_by = dialled_by_;
     view.is_unchanged = std::exchange(empty_ids_, empty_ids) == empty_ids;
+    if (!view.is_unchanged) archive_due_ = now;
     needs_proof_ = config_.IsAuto() ? std::ranges::any_of(view.peers, &Peer::unused_id)
                                     : self_.id_is_from_repair;
     return view;
@@ -232,6 +259,7 @@ class Joiner {
     if (std::ranges::count(peer->members, self_.former_id, &Member::id) > 0) return;
     for (const Member& member : peer->members) {
       if (member.name.empty() && HasOwnUrls(member)) peer->unused_id = member.id;
+      if (!member.client_urls.empty() && member.HasAnyOf(own_urls_)) replaced_id_ = member.id;
     }
   }
 
@@ -245,13 +273,18 @@ class Joiner {
     if (!text.starts_with(kEmptyPrefix) || colon == std::string::npos) return;
     const std::string rest = text.substr(sizeof(kEmptyPrefix) - 1);
     const uint64_t id = membership::MemberIdFromText(rest.substr(0, rest.find(',')));
-    if (!text.starts_with(EmptyText(peer->name, id))) {
+    const std::string proof = EmptyText(peer->name, id);
+    if (!text.starts_with(proof)) {
       peer->problem =
           "it is empty, but has another --name, --initial-cluster, token or join secret than this "
           "member expects, or only one of the two has --backup-url";
       return;
     }
     peer->empty_id = id;
+    peer->consent = Consent::kNothing;
+    for (const Consent consent : {Consent::kRestore, Consent::kRestoreOrFound}) {
+      if (text.starts_with(proof + ConsentText(consent))) peer->consent = consent;
+    }
     peer->problem = text.substr(colon + 2);
   }
 
@@ -287,7 +320,7 @@ class Joiner {
       if (!answer.ok()) continue;
       // The next round has seen this id before, and could not use it.
       if (std::exchange(added_as_, answer->id) == answer->id) {
-        ETCDD_RETURN_IF_ERROR(Wait(Problem(*view), /*for_archive=*/false));
+        ETCDD_RETURN_IF_ERROR(Wait(Problem(*view), Consent::kNothing));
       }
       self_.id_is_from_repair = by_id || (self_.id_is_from_repair && answer->id == self_.id);
       self_.id = answer->id;
@@ -312,6 +345,7 @@ class Joiner {
     const uint64_t id = peer.unused_id != 0 ? peer.unused_id : self_.id;
     // --initial-cluster may be as old as the cluster. This is what `member add` prints.
     server::Config added = config_;
+    added.learners_max = UINT64_MAX;  // a repair may exceed the limit
     added.initial_cluster.clear();
     for (const Member& one : peer.members) {
       ETCDD_ASSIGN_OR_RETURN(auto at, server::ParseUrlList(absl::StrJoin(one.peer_urls, ",")));
@@ -349,13 +383,23 @@ class Joiner {
   std::string reason_ = "it asks its peers";
   std::string token_;
   uint64_t added_as_ = 0;
+  uint64_t replaced_id_ = 0;
   uint64_t dialled_by_ = 0;
+  absl::Duration dialled_at_;
+  Consent consent_ = Consent::kNothing;
+  absl::Status archive_;  // valid until archive_due_
+  absl::Duration archive_due_ = -absl::InfiniteDuration();
   bool needs_proof_ = false;  // of Peer::is_current, which takes long without a quorum
   std::optional<std::vector<uint64_t>> empty_ids_;  // of the last round
   LogRateLimiter log_limiter_{host_.clock()};
 };
 
 }  // namespace
+
+bool SeeksPlace(std::string_view answer) {
+  return answer.starts_with(kEmptyPrefix) || answer.starts_with(kRemovedPrefix) ||
+         answer.starts_with(server::kRepairTokenPrefix);
+}
 
 absl::StatusOr<Place> FindPlace(server::Host& host, const server::Config& config, Self self,
                                 Hooks hooks) {

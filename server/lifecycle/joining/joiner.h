@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -38,7 +39,11 @@ struct Place {
   bool keeps_log = false;  // instead of all that: the cluster lists Self::empty_log_id
   // The id is that of Hooks::save_successor, or the one that Self had from a repair.
   bool id_is_from_repair = false;
+  uint64_t replaced_id = 0;  // the member that has served at these URLs; 0: none
 };
+
+// Whether a peer that answers with this text is in FindPlace, and so cannot vote.
+bool SeeksPlace(std::string_view answer);
 
 // Returns when the member has a place. Cancelled: the process is asked to stop. Other errors say
 // what an operator can do. Requires: `host` listens, and this process has locked the directory.

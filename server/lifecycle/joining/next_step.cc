@@ -107,9 +107,10 @@ Step AwaitRepairedId(const Config& config, const View& view) {
   if (std::ranges::none_of(view.peers, &Peer::is_current)) {
     return {kWait, absl::StrCat("no member has caught up with its cluster; ", Problems(view))};
   }
-  return {kStop, absl::StrCat("a repair has made this member ", base::LogId(view.self.id),
-                              ", which has been permanently removed from the cluster. To add it ",
-                              "again, ", HowToAdd(config))};
+  return {kStopAsRemoved,
+          absl::StrCat("a repair has made this member ", base::LogId(view.self.id),
+                       ", which has been permanently removed from the cluster. To add it ",
+                       "again, ", HowToAdd(config))};
 }
 
 // With `auto` no operator says that this is the id's first start. A peer that lags may have missed
@@ -120,6 +121,81 @@ bool MayTakeUnusedId(const Config& config, const View& view, const Peer& peer) {
   const bool is_voter = !std::ranges::find(peer.members, peer.unused_id, &Member::id)->is_learner;
   return !config.IsAuto() || peer.is_current ||
          (is_voter && std::ranges::count(peer.members, false, &Member::is_learner) == 2);
+}
+
+// Whether --initial-cluster describes the cluster of `peer`. One address may be a mistake, and the
+// list may be outdated. So two members must match by name and URL, or the only voter.
+bool NamesCluster(const Config& config, const Peer& peer) {
+  const auto is_named = [&config](const Member& member) {
+    return std::ranges::any_of(config.initial_cluster, [&](const server::InitialMember& listed) {
+      return listed.name == member.name && member.HasAnyOf(UrlTexts(listed.peer_urls));
+    });
+  };
+  const auto needed = std::ranges::count(peer.members, false, &Member::is_learner) > 1 ? 2 : 1;
+  return std::ranges::count_if(peer.members, is_named) >= needed;
+}
+
+// Unrelated clusters share the default token, so it proves nothing.
+Step AskIfMeant(const Config& config, const View& view) {
+  const auto is_meant = [&](const Peer& peer) {
+    return peer.unused_id != 0 || NamesCluster(config, peer);
+  };
+  if (config.JoinKey() != Config().JoinKey() || view.self.former_id != 0 ||
+      std::ranges::any_of(view.peers, is_meant)) {
+    return {kAsk};
+  }
+  const Peer& peer = *std::ranges::find_if(view.peers, &Peer::cluster_id);
+  return {kWait, absl::StrCat(absl::StrJoin(peer.urls, ","), " is of cluster ",
+                              base::LogId(peer.cluster_id),
+                              ", and --initial-cluster does not name its members. Correct the ",
+                              "list, and give each cluster its own --initial-cluster-token")};
+}
+
+// Why the archive, or the flag to restore it, rules out an empty cluster. Empty: neither does.
+std::string ArchiveObjection(const Config& config, const absl::Status& archive) {
+  if (absl::IsAlreadyExists(archive)) {
+    return "all members are empty, but --backup-url holds a backup. Mount their disks again. If "
+           "those are lost, give --backup-restore-if-empty. For an empty cluster, give another URL";
+  }
+  if (!archive.ok()) {
+    return absl::StrCat("it cannot tell whether --backup-url holds a backup: ", archive.message());
+  }
+  if (!config.backup.restores_if_empty) return "";
+  return "--backup-url holds no backup to restore. Correct the URL, or mount its volume. For an "
+         "empty cluster, remove --backup-restore-if-empty";
+}
+
+Step AwaitFounder(const Config& config, const View& view, const Peer& founder) {
+  Step step{kWait, absl::StrCat("it waits for ", founder.name, " to found the cluster; ",
+                                founder.name, " says: ", founder.problem)};
+  step.consent = Consent::kRestore;
+  if (config.backup.restores_if_empty) return step;
+  if (!view.archive.has_value()) return {kReadArchive};
+  if (view.archive->ok()) {
+    step.consent = Consent::kRestoreOrFound;
+  } else {
+    step.reason = ArchiveObjection(config, *view.archive);
+  }
+  return step;
+}
+
+Step AsFounder(const Config& config, const View& view, const std::vector<Member>& founders) {
+  const auto objects = std::ranges::find(view.peers, Consent::kNothing, &Peer::consent);
+  if (objects != view.peers.end()) {
+    return {kWait, absl::StrCat(objects->name, " does not agree to a new cluster; ", objects->name,
+                                " says: ", objects->problem)};
+  }
+  if (!view.archive.has_value()) return {kReadArchive};
+  if (config.backup.restores_if_empty && absl::IsAlreadyExists(*view.archive)) {
+    return {kRestore, "", founders};
+  }
+  const std::string objection = ArchiveObjection(config, *view.archive);
+  if (!objection.empty()) return {kWait, objection};
+  const auto restores = std::ranges::find(view.peers, Consent::kRestore, &Peer::consent);
+  if (restores == view.peers.end()) return {kFound, "", founders};
+  return {kWait,
+          absl::StrCat(restores->name, " expects a backup, or cannot read its archive. ",
+                       "Give all members the same --backup-url and ", "--backup-restore-if-empty")};
 }
 
 // No peer runs in a cluster.
@@ -139,22 +215,14 @@ Step Found(const Config& config, const View& view) {
                                 " dials this one. Add it to --initial-cluster, or stop it; then "
                                 "restart this member")};
   }
-  const std::string& first = std::ranges::min_element(founders, {}, &Member::name)->name;
-  if (first != config.name) {
-    return {kWait, absl::StrCat("it waits for ", first, " to found the cluster; ", first, " says: ",
-                                std::ranges::find(view.peers, first, &Peer::name)->problem)};
+  if (!view.self.other_data.empty()) {
+    return {kWait, absl::StrCat("its volume holds other data in ", view.self.other_data,
+                                ". Correct --data-dir, or move that data away")};
   }
   if (!view.is_unchanged) return {kWait, "it checks again that all members are empty"};
-  if (!view.archive.has_value()) return {kReadArchive};
-  if (view.archive->ok()) return {kFound, "", founders};
-  if (!absl::IsAlreadyExists(*view.archive)) {
-    return {kWait, absl::StrCat("it cannot tell whether --backup-url holds a backup: ",
-                                view.archive->message())};
-  }
-  if (config.backup.restores_if_empty) return {kRestore, "", founders};
-  return {kWait,
-          "all members are empty, but --backup-url holds a backup. Mount their disks again. If "
-          "those are lost, give --backup-restore-if-empty. For an empty cluster, give another URL"};
+  const std::string& first = std::ranges::min_element(founders, {}, &Member::name)->name;
+  if (first == config.name) return AsFounder(config, view, founders);
+  return AwaitFounder(config, view, *std::ranges::find(view.peers, first, &Peer::name));
 }
 
 }  // namespace
@@ -179,13 +247,13 @@ Step NextStep(const Config& config, const View& view) {
             absl::StrCat("its peers are of different clusters: ", absl::StrJoin(clusters, " and "),
                          ". Check DNS, or stop the members of the wrong one")};
   }
-  if (config.IsAuto() && !clusters.empty() && !view.has_asked) return {kAsk};
+  if (config.IsAuto() && !clusters.empty() && !view.has_asked) return AskIfMeant(config, view);
   if (Refusal(view, absl::StatusCode::kAborted) != nullptr) return {kTakeNewId};
   for (size_t at = 0; at < view.peers.size(); ++at) {
     if (MayTakeUnusedId(config, view, view.peers[at])) return {kJoinAsAdded, "", {}, at};
   }
   if (!config.IsAuto()) {
-    if (self.files == OldFiles::kRemoved) return {kStop, self.removal};
+    if (self.files == OldFiles::kRemoved) return {kStopAsRemoved, self.removal};
     return {kStop, absl::StrCat("no member of cluster ", base::LogId(self.cluster_id),
                                 " lists a new member at ", OwnUrls(config),
                                 ". Start the other members, and see `etcdctl member list`; ",

@@ -20,6 +20,10 @@ namespace etcdd::joining {
 // The files of the member that this one was.
 enum class OldFiles { kNone, kDamagedLog, kRemoved };
 
+// What an empty member allows the founder to do. Each member may know of data that the founder
+// cannot see.
+enum class Consent { kNothing, kRestore, kRestoreOrFound };
+
 // What a member knows of itself.
 struct Self {
   OldFiles files = OldFiles::kNone;
@@ -31,6 +35,7 @@ struct Self {
   uint64_t empty_log_id = 0;  // it has a log under this id, with no entry yet; 0: none
   std::string removal;        // with OldFiles::kRemoved, the error that has reported the removal
   std::vector<std::vector<std::string>> others;  // peer URLs from its files
+  std::string other_data;                        // as DirectoryState::other_data
 };
 
 // What answers at the peer URLs of another member.
@@ -39,6 +44,7 @@ struct Peer {
   std::vector<std::string> urls;
   // Not 0: it is empty, and has this member's list, token and secret. This is its directory id.
   uint64_t empty_id = 0;
+  Consent consent = Consent::kRestoreOrFound;  // with `empty_id`
   // Not 0: it runs in this cluster, and has these members.
   uint64_t cluster_id = 0;
   std::vector<membership::Member> members;
@@ -64,6 +70,7 @@ struct View {
 enum class Action {
   kWait,
   kStop,
+  kStopAsRemoved,
   kAsk,            // the peers, to add this member
   kReadArchive,    // and decide again
   kTakeNewId,      // the present one must never start a log
@@ -77,9 +84,10 @@ enum class Action {
 
 struct Step {
   Action action = Action::kWait;
-  std::string reason = {};  // of kWait, kStop and kTakeAsRemoved, with the remedy
+  std::string reason = {};  // of a wait, a stop and kTakeAsRemoved, with the remedy
   std::vector<membership::Member> members = {};
   size_t peer = 0;
+  Consent consent = Consent::kNothing;  // of kWait
 };
 
 Step NextStep(const server::Config& config, const View& view);

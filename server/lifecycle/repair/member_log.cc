@@ -27,21 +27,20 @@ namespace {
 using server::LogDamage;
 using UrlsById = std::map<uint64_t, std::vector<std::string>>;
 
-// The members in the document of a .snap file (snap/membership_json.h).
-UrlsById MembersIn(const std::string& document) {
-  UrlsById found;
-  const auto listed = snap::ParseMembershipJson(document).value_or(snap::Membership());
-  for (const snap::MemberDescription& one : listed.members) found[one.id] = one.peer_urls;
-  return found;
-}
-
+// The members in a .snap file. `voters` may be null.
 absl::StatusOr<UrlsById> ReadMembers(base::FileSystem& fs, const server::DataDir& dir,
-                                     const snap::SnapshotId& id) {
+                                     const snap::SnapshotId& id, std::set<uint64_t>* voters) {
   ETCDD_ASSIGN_OR_RETURN(
       const std::string content,
       base::ReadFile(fs, base::JoinPath(dir.SnapDir(), snap::FormatSnapshotName(id))));
   ETCDD_ASSIGN_OR_RETURN(const snap::Snapshot snapshot, snap::DecodeSnapshotFile(content));
-  return MembersIn(snapshot.data);
+  UrlsById found;
+  const auto listed = snap::ParseMembershipJson(snapshot.data).value_or(snap::Membership());
+  for (const snap::MemberDescription& one : listed.members) {
+    found[one.id] = one.peer_urls;
+    if (voters != nullptr && !one.is_learner) voters->insert(one.id);
+  }
+  return found;
 }
 
 PeerUrls Without(UrlsById members, uint64_t self) {
@@ -72,7 +71,7 @@ KnownMembers MembersInNewestSnapshot(base::FileSystem& fs, const server::DataDir
   }
   std::sort(ids.rbegin(), ids.rend());
   for (const snap::SnapshotId& id : ids) {
-    auto members = ReadMembers(fs, dir, id);
+    auto members = ReadMembers(fs, dir, id, nullptr);
     if (members.ok()) return {*std::move(members), id.index};
   }
   return {};
@@ -164,13 +163,16 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDi
   facts.last_index = log->last_index;
   UrlsById members;
   if (start->index > 0) {
-    auto known = ReadMembers(fs, dir, {start->term, start->index});
+    auto known = ReadMembers(fs, dir, {start->term, start->index}, &facts.voters);
     facts.knows_all_others = known.ok() && !known->empty();
     if (known.ok()) members = *std::move(known);
   }
   for (const auto& [index, change] : changes) {
     Follow(change, index <= log->hard_state.commit, &members);
+    if (change.type == raft::ConfChangeType::kAddNode) facts.voters.insert(change.node_id);
   }
+  std::erase_if(facts.voters, [&members](uint64_t id) { return !members.contains(id); });
+  facts.own_urls = members[facts.member_id];
   facts.others = Without(std::move(members), facts.member_id);
   return facts;
 }

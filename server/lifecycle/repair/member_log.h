@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,9 @@ struct LogFacts {
   uint64_t last_index = 0;
   // Of the other members.
   PeerUrls others;
+  // With those whose addition or promotion may not be committed.
+  std::set<uint64_t> voters;
+  std::vector<std::string> own_urls;
   bool knows_all_others = true;  // false: the .snap file at begin_index cannot be read
 };
 

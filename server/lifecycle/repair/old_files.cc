@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/check.h"
 #include "server/base/disk/directories.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -18,6 +18,7 @@
 #include "server/lifecycle/repair/member_log.h"
 #include "server/lifecycle/repair/owner.h"
 #include "server/start/bootstrap_id_file.h"
+#include "server/start/stop_reason.h"
 #include "wal/wal.h"
 
 namespace etcdd::repair {
@@ -80,15 +81,15 @@ class OldFiles {
     const absl::StatusOr<joining::Place> place =
         joining::FindPlace(host_, config_, Self(), Hooks());
     if (!place.ok()) {
-      const bool is_refusal = absl::IsFailedPrecondition(place.status()) &&
-                              !absl::StartsWith(place.status().message(), damage_.found);
-      if (!is_refusal) return place.status();
+      ETCDD_RETURN_IF_ERROR(files_check_);
+      const bool stays_removed = damage_.removed && server::IsRemoval(place.status());
+      if (stays_removed || !absl::IsFailedPrecondition(place.status())) return place.status();
       return absl::FailedPreconditionError(
           absl::StrCat(damage_.found, ". ", place.status().message()));
     }
-    if (!place->cluster.has_value()) return absl::InternalError("a member with files founds");
+    ETCDD_CHECK(place->cluster.has_value());
     ETCDD_RETURN_IF_ERROR(CheckReplaced(*place->cluster));
-    return place->id_is_from_repair ? Remove() : BeginToSetAside();
+    return place->id_is_from_repair ? Remove(*place->cluster) : BeginToSetAside(*place->cluster);
   }
 
  private:
@@ -164,16 +165,18 @@ class OldFiles {
       if (!damage_.stays_learner.has_value()) damage_.stays_learner = successor.was_learner;
       return WriteNote(fs_, dir_, damage_);
     };
-    // The operator may have put the right files in place meanwhile.
-    hooks.check_files = [this]() -> absl::Status {
-      if (damage_.removed || damage_.new_id != 0) return absl::OkStatus();
-      ETCDD_ASSIGN_OR_RETURN(const Owner present, CheckFiles());
-      if (present.member_id == damage_.member_id && present.cluster_id == damage_.cluster_id) {
-        return absl::OkStatus();
-      }
-      return Refusal("The files were exchanged meanwhile", "Start the member again");
-    };
+    hooks.check_files = [this] { return files_check_ = CheckSameFiles(); };
     return hooks;
+  }
+
+  // The operator may have put the right files in place meanwhile.
+  absl::Status CheckSameFiles() const {
+    if (damage_.removed || damage_.new_id != 0) return absl::OkStatus();
+    ETCDD_ASSIGN_OR_RETURN(const Owner present, CheckFiles());
+    if (present.member_id == damage_.member_id && present.cluster_id == damage_.cluster_id) {
+      return absl::OkStatus();
+    }
+    return Refusal("The files were exchanged meanwhile", "Start the member again");
   }
 
   // The note may be old, or lie beside other files.
@@ -188,7 +191,9 @@ class OldFiles {
                    absl::StrCat("Run `rm ", NotePath(dir_), "` and start the member again"));
   }
 
-  absl::Status Remove() {
+  absl::Status Remove(const server::JoinedCluster& cluster) {
+    ETCDD_CHECK(!damage_.removed && config_.auto_repair);
+    ETCDD_CHECK(damage_.new_id != 0 && damage_.new_id == cluster.member_id);
     ETCDD_RETURN_IF_ERROR(RemoveMemberFiles(fs_, dir_));
     damage_.cleared = true;
     ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
@@ -207,7 +212,8 @@ class OldFiles {
     return Refusal("Its data stays", "To set it aside, give --auto-repair=true");
   }
 
-  absl::Status BeginToSetAside() {
+  absl::Status BeginToSetAside(const server::JoinedCluster& cluster) {
+    ETCDD_CHECK(cluster.member_id != 0 && cluster.member_id != damage_.member_id);
     ETCDD_RETURN_IF_ERROR(CheckMaySetAside());
     // The note says that whatever is set aside belongs to this copy, so the older one goes first.
     const std::string older = AsideDir(fs_, dir_, server::kRemovedMemberName);
@@ -224,6 +230,7 @@ class OldFiles {
   }
 
   absl::Status SetAside() {
+    ETCDD_CHECK(damage_.added_again && !damage_.cleared);
     const std::string aside = AsideDir(fs_, dir_, server::kRemovedMemberName);
     ETCDD_RETURN_IF_ERROR(MoveMemberFiles(fs_, dir_, aside));
     damage_.cleared = true;
@@ -238,13 +245,10 @@ class OldFiles {
   const server::Config& config_;
   const server::DataDir dir_;
   Damage damage_;
+  absl::Status files_check_;  // the last result of CheckSameFiles
 };
 
 }  // namespace
-
-bool SaysRemoved(const absl::Status& status) {
-  return absl::StrContains(status.message(), "has been permanently removed from the cluster");
-}
 
 absl::Status GiveUpFiles(server::Host& host, const server::Config& config, Damage damage) {
   return OldFiles(host, config, std::move(damage)).GiveUp();

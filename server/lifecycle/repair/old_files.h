@@ -13,12 +13,9 @@
 
 namespace etcdd::repair {
 
-// Whether this error reports a committed removal of this member.
-bool SaysRemoved(const absl::Status& status);
-
 // OK: the files are gone, and the note tells the next start to join. Cancelled: the process was
-// asked to stop. Other errors say what an operator can do; for a removed member that stays out, the
-// text is Damage::found.
+// asked to stop. Other errors say what an operator can do; server::IsRemoval holds for a removed
+// member that stays out.
 absl::Status GiveUpFiles(server::Host& host, const server::Config& config, Damage damage);
 
 // Deletes the log and the storage.

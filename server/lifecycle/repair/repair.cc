@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
@@ -22,6 +23,7 @@
 #include "server/lifecycle/repair/snapshot_receiver.h"
 #include "server/membership/member.h"
 #include "server/start/bootstrap_id_file.h"
+#include "server/start/stop_reason.h"
 #include "snap/db_file.h"
 
 namespace etcdd::repair {
@@ -74,7 +76,7 @@ class Repairer {
   absl::Status Alone() const;
   absl::Status TurnedOff();
   absl::Status JustRestored() const;
-  absl::Status RemoveStorage();
+  absl::Status RemoveStorage(const LogFacts& log);
 
   // OK once another member's state is on the disk.
   absl::Status ReceiveState(const LogFacts& log);
@@ -112,7 +114,7 @@ absl::Status Repairer::Run() {
   if (lock_ == nullptr) return absl::UnavailableError("another process has the data directory");
   if (!damage_.removed && damage_.part == DamagedPart::kStorage) {
     absl::Status healed = RepairStorage();
-    if (SaysRemoved(healed)) {
+    if (server::IsRemoval(healed)) {
       damage_.removed = true;
       damage_.found = std::string(healed.message());
     } else if (server::PartDamagedBy(healed) == DamagedPart::kLog) {
@@ -132,8 +134,9 @@ void Repairer::AddFormerOthers() {
   const std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
   const auto known = MembersInDamagedFiles(fs_, dir_, own, damage_.stored);
   if (known.has_value()) AddNew(*known, {}, &damage_.others);
-  // After --force-new-cluster the flags may name the members of another cluster.
-  const bool known_alone = known.has_value() && damage_.others.empty();
+  // After --force-new-cluster the flags may name the members of another cluster. With `auto` they
+  // may have joined, and only the lost part of the log says so.
+  const bool known_alone = known.has_value() && damage_.others.empty() && !config_.IsAuto();
   if (!known_alone) AddNew(OthersIn(config_), own, &damage_.others);
 }
 
@@ -161,7 +164,9 @@ absl::Status Repairer::JustRestored() const {
       server::RestoredMarkPath(dir_), "` and start the member again"));
 }
 
-absl::Status Repairer::RemoveStorage() {
+absl::Status Repairer::RemoveStorage(const LogFacts& log) {
+  ETCDD_CHECK(lock_ != nullptr && config_.auto_repair);
+  ETCDD_CHECK(log.begin_index == 0 || (receiver_ && receiver_->received().has_value()));
   ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(fs_, dir_.SnapDir()));
   return damage_.cleared ? absl::OkStatus() : RemoveNote(fs_, dir_);
 }
@@ -178,7 +183,7 @@ absl::Status Repairer::RepairStorage() {
   if (log.begin_index == 0) {
     ETCDD_LOG(kWarn, "the storage is damaged; it is rebuilt from the log, which is complete",
               {{"error", damage_.found}});
-    return RemoveStorage();
+    return RemoveStorage(log);
   }
   AddNew(log.others, UrlTexts(config_.initial_advertise_peer_urls), &damage_.others);
   if (!log.knows_all_others) AddFormerOthers();
@@ -197,7 +202,7 @@ absl::Status Repairer::RepairStorage() {
   }
   const raft::Snapshot& state = *receiver_->received();
   ETCDD_RETURN_IF_ERROR(ContinueLogBehind(fs_, clock_, dir_, state));
-  ETCDD_RETURN_IF_ERROR(RemoveStorage());
+  ETCDD_RETURN_IF_ERROR(RemoveStorage(log));
   ETCDD_LOG(kInfo, "received the state of another member; the damaged storage is removed",
             {{"snapshot-index", state.index}, {"bytes", receiver_->bytes()}});
   return absl::OkStatus();
@@ -223,7 +228,7 @@ absl::Status Repairer::ReceiveState(const LogFacts& log) {
       }
     }
     if (receiver_->removed()) {
-      return absl::FailedPreconditionError(
+      return server::RemovalError(
           "the member has been permanently removed from the cluster; data-dir used by this member "
           "must be removed");
     }

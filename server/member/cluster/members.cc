@@ -163,22 +163,23 @@ void Members::Add(std::vector<std::string> peer_urls, bool is_learner, AddDone d
   member.is_learner = is_learner;
   const bool fits = is_learner ? parts_.cluster->Learners().size() < options_.learners_max
                                : LearnersAt(*parts_.cluster, member.peer_urls).empty();
-  if (fits) return ProposeAddition(member, std::move(done));
+  if (fits) return ProposeAddition(member, options_.learners_max, std::move(done));
   // A learner may have been promoted or removed through another member just now.
   parts_.member->LinearizableRead(
       [this, member = std::move(member), done = std::move(done)](absl::Status status) mutable {
         if (status.ok()) status = parts_.cluster->CheckAdd(member, options_.learners_max);
         if (!status.ok()) return done(std::move(status));
-        ProposeAddition(member, std::move(done));
+        ProposeAddition(member, options_.learners_max, std::move(done));
       });
 }
 
 // The limit travels in the entry, and so holds for additions that overtake each other, too.
-void Members::ProposeAddition(const membership::Member& member, AddDone done) {
+void Members::ProposeAddition(const membership::Member& member, uint64_t learners_max,
+                              AddDone done) {
   parts_.member->ProposeMemberChange(
       member.is_learner ? raft::ConfChangeType::kAddLearnerNode : raft::ConfChangeType::kAddNode,
       member.id,
-      member.is_learner ? membership::NewLearnerToJson(member, options_.learners_max)
+      member.is_learner ? membership::NewLearnerToJson(member, learners_max)
                         : membership::MemberToJson(member),
       [id = member.id, done = std::move(done)](absl::Status status, const base::Reply&) mutable {
         if (!status.ok()) return done(std::move(status));

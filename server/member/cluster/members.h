@@ -91,7 +91,7 @@ class Members {
   absl::Status CheckReplace(uint64_t id) const;
   // Without the checks of Remove and Add. The removal leaves a vacancy.
   void RemoveForRepair(uint64_t id, Done done);
-  void ProposeAddition(const membership::Member& member, AddDone done);
+  void ProposeAddition(const membership::Member& member, uint64_t learners_max, AddDone done);
   // The member that a repair has removed, until its URLs are taken, an operator removes it too, or
   // the cluster is forced anew. Null also if this process has not applied that removal itself. It
   // is not replicated, and must not decide what an entry does.

@@ -9,6 +9,7 @@
 #include "server/member/admission/index_guard.h"
 #include "server/membership/cluster_version.h"
 #include "server/start/applied_revision.h"
+#include "server/start/stop_reason.h"
 
 namespace etcdd::server {
 namespace {
@@ -67,7 +68,7 @@ absl::Status ReplicatedState::RestoreCluster(const Source& source, const mvcc::V
   metrics_->SetClusterVersion(former_version, cluster_.version());
   // A member that runs has its answers to send first.
   if (source.content == nullptr && cluster_.IsRemoved(cluster_.local_member_id())) {
-    return absl::FailedPreconditionError(
+    return RemovalError(
         "the member has been permanently removed from the cluster; data-dir used by this member "
         "must be removed");
   }

@@ -9,7 +9,7 @@ import unittest
 
 import api
 import etcdctl
-from repair_case import WAITS, RepairCase, damage_log, note_of, owner_file_of
+from repair_case import RepairCase, damage_log, note_of, owner_file_of
 
 _REMOVED = "has been permanently removed from the cluster"
 
@@ -158,11 +158,8 @@ class RepairMembersTest(RepairCase):
         m, other, _ = cluster.members
         learner_id = self.add(other, cluster.joiner().peer_url, isLearner=True)
         member_id = self.damaged(m)
-        self.assertIn(f"etcdctl member remove {learner_id:x}",
-                      m.launch().wait_for_log(WAITS)["error"])
-        self.assertIn(member_id, self.listed(other))
-        self.remove(other, learner_id)
-        self.assert_repaired(m, member_id)
+        self.assert_repaired(m.launch(), member_id)
+        self.assertIn(learner_id, self.listed(other))
 
     def test_with_authentication(self):
         m, other, _ = self.serving(3).members

@@ -15,6 +15,7 @@
 #include "server/backup/restore.h"
 #include "server/base/coding.h"
 #include "server/base/disk/directories.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/membership/cluster.h"
@@ -187,7 +188,7 @@ TEST_F(BackupTest, AMoveLosesNoFileInAnyCrash) {
           if (!across_volumes) return;
           fs_.Inject({.op = testing::FileOp::kRename,
                       .for_ever = true,
-                      .error = absl::InternalError("Invalid cross-device link")});
+                      .error = base::WithErrno(EXDEV, absl::InternalError("another device"))});
         },
         [&] { return base::MoveContents(fs_, "/from", "/to/here"); },
         [&](bool done) {

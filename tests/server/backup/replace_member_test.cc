@@ -8,6 +8,7 @@
 
 #include "server/backup/data_dir_draft.h"
 #include "server/base/disk/directories.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
 #include "tests/support/fault_file_system.h"
@@ -62,7 +63,7 @@ TEST_F(ReplaceMemberTest, NoCrashLosesAnOldFileOrLetsAPartOfAMemberStart) {
       if (across_volumes) {
         fs_.Inject({.op = testing::FileOp::kRename,
                     .path_part = "/data/member/wal/0.wal",
-                    .error = absl::InternalError("Invalid cross-device link")});
+                    .error = base::WithErrno(EXDEV, absl::InternalError("another device"))});
       }
       fs_.PowerOffAfter(changes);
       done = Replace().ok();

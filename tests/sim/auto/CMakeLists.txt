@@ -11,7 +11,7 @@ set_tests_properties(sim_auto_seeds PROPERTIES LABELS fast TIMEOUT 900)
 add_dependencies(fast_tests etcdd_auto_sim)
 
 foreach(name any-token archive-ignored no-call-back removed-returns restored-as-founded
-             silence-is-empty)
+             silence-is-empty leftover-serves restore-founds dialled-consents force-always)
   add_test(NAME sim_auto_finds_${name}
            COMMAND python3 -B ../planted/plant.py ${PROJECT_BINARY_DIR} planted/${name}.patch
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})

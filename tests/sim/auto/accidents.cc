@@ -24,14 +24,29 @@ class AutoAccidents {
     const int first_size = 1 + 2 * static_cast<int>(random_.Uniform(3));
     for (int index = 0; index < first_size; ++index) Want(&fleet_.machine(index), first_size);
     using Accident = void (AutoAccidents::*)();
-    constexpr Accident kAll[] = {
-        &AutoAccidents::Crash,          &AutoAccidents::Crash,     &AutoAccidents::Wipe,
-        &AutoAccidents::Wipe,           &AutoAccidents::Unmount,   &AutoAccidents::Remount,
-        &AutoAccidents::Copy,           &AutoAccidents::RollBack,  &AutoAccidents::DamageLog,
-        &AutoAccidents::Partition,      &AutoAccidents::Partition, &AutoAccidents::SwapAddresses,
-        &AutoAccidents::MendNetwork,    &AutoAccidents::Grow,      &AutoAccidents::Shrink,
-        &AutoAccidents::Impostor,       &AutoAccidents::Stranger,  &AutoAccidents::LoseAll,
-        &AutoAccidents::UnmountMajority};
+    constexpr Accident kAll[] = {&AutoAccidents::Crash,
+                                 &AutoAccidents::Crash,
+                                 &AutoAccidents::Wipe,
+                                 &AutoAccidents::Wipe,
+                                 &AutoAccidents::Unmount,
+                                 &AutoAccidents::Remount,
+                                 &AutoAccidents::Copy,
+                                 &AutoAccidents::RollBack,
+                                 &AutoAccidents::DamageLog,
+                                 &AutoAccidents::Partition,
+                                 &AutoAccidents::Partition,
+                                 &AutoAccidents::SwapAddresses,
+                                 &AutoAccidents::MendNetwork,
+                                 &AutoAccidents::Grow,
+                                 &AutoAccidents::Shrink,
+                                 &AutoAccidents::Impostor,
+                                 &AutoAccidents::Stranger,
+                                 &AutoAccidents::LoseAll,
+                                 &AutoAccidents::UnmountMajority,
+                                 &AutoAccidents::LeftoverDirectory,
+                                 &AutoAccidents::LeftoverFlag,
+                                 &AutoAccidents::OutdatedLists,
+                                 &AutoAccidents::Force};
     for (int i = 0; i < kAutoAccidents && fleet_.failures().empty(); ++i) {
       Wait(OneIn(2) ? 1 : 5);
       (this->*kAll[random_.Uniform(std::size(kAll))])();
@@ -277,6 +292,7 @@ class AutoAccidents {
       one.removed_id = 0;
     }
     fleet_.ExpectRestore();
+    if (OneIn(2)) WrongArchive();
     Wait(10);
     for (Machine* const one : fleet_.Wanted()) {
       if (one->member->running()) fleet_.Fail("a member does not wait for the flag to restore");
@@ -292,7 +308,112 @@ class AutoAccidents {
     }
   }
 
+  // One member at least has the right URL, or the flag to restore.
+  void WrongArchive() {
+    fleet_.Note("wrong backup URL");
+    Machine* const knows = Any();
+    const bool has_flag = OneIn(2);
+    for (Machine* const one : fleet_.Wanted()) one->has_wrong_archive = has_flag || one != knows;
+    knows->member->settings().flags.backup.restores_if_empty = has_flag;
+    Wait(15);
+    fleet_.Crash(knows, CrashKind::kKill);
+    knows->member->settings().flags.backup.restores_if_empty = false;
+    for (Machine* const one : fleet_.Wanted()) {
+      fleet_.Crash(one, CrashKind::kKill);
+      one->has_wrong_archive = false;
+    }
+  }
+
+  // --- What is left over ---
+
+  // A new machine runs alone before it gets its settings. While it is cut off it cannot know
+  // better.
+  void LeftoverDirectory() {
+    if (size() == 1 || !Settle()) return;
+    Machine* const one = Any();
+    fleet_.Note("leftover directory", one);
+    fleet_.LoseMember(one);
+    Exchange(one, NoFiles());
+    server::Config& flags = one->member->settings().flags;
+    flags.initial_cluster_state = "new";
+    flags.initial_cluster = {{flags.name, flags.initial_advertise_peer_urls}};
+    one->is_apart = true;
+    fleet_.RunUntil(kFullStrengthMax, [one] { return one->member->ready(); });
+    fleet_.Crash(one, CrashKind::kKill);
+    flags.initial_cluster_state = "auto";
+    fleet_.SetList(one, size());
+    if (OneIn(2)) {
+      Isolate(one);
+      if (!fleet_.RunUntil(kFullStrengthMax, [one] { return one->member->ready(); })) {
+        fleet_.Fail("a restart needs an answer from a peer");
+      }
+      MendNetwork();
+      fleet_.RunFor(absl::Seconds(5));
+    }
+    one->is_apart = false;
+    Wait(5);
+    Lose(one, NoFiles());
+  }
+
+  void LeftoverFlag() {
+    if (size() == 1 || !Settle()) return;
+    fleet_.Note("leftover --force-new-cluster");
+    const std::vector<Machine*> flagged = OneIn(3) ? fleet_.Wanted() : std::vector{Any()};
+    for (Machine* const one : flagged) {
+      fleet_.Crash(one, CrashKind::kKill);
+      one->member->settings().flags.force_new_cluster = true;
+    }
+    for (Machine* const one : flagged) one->member->Start();
+    Settle();
+    for (Machine* const one : flagged) one->member->settings().flags.force_new_cluster = false;
+  }
+
+  // Three of five are empty, and list only each other. The rest reaches only one of them.
+  void OutdatedLists() {
+    constexpr int kListed = 3;
+    if (size() != Fleet::kMachines || !Settle()) return;
+    fleet_.Note("outdated lists");
+    const int dialled = static_cast<int>(random_.Uniform(kListed));
+    std::map<int, SimDisk::Files> held;
+    for (int index = 0; index < kListed; ++index) {
+      fleet_.SetList(&fleet_.machine(index), kListed);
+      held[index] = Exchange(&fleet_.machine(index), NoFiles());
+      for (int other = kListed; other < size(); ++other) {
+        fleet_.network().Cut(other, index, index != dialled);
+      }
+    }
+    Wait(15);
+    for (const auto& [index, files] : held) Exchange(&fleet_.machine(index), files);
+  }
+
   // --- The operator ---
+
+  // All disks but the leader's are lost. A start that loses its power is repeated.
+  void Force() {
+    constexpr int64_t kBump = 100'000;
+    if (!Settle() || fleet_.Leader() == nullptr) return;
+    Machine* const survivor = &fleet_.machine(fleet_.Leader()->index());
+    fleet_.Note("forced cluster", survivor);
+    unmounted_.clear();
+    const int64_t revision = survivor->member->server().store().revision();
+    for (int index = 0; index < Fleet::kMachines; ++index) {
+      Machine& one = fleet_.machine(index);
+      if (&one == survivor) continue;
+      if (one.is_wanted) fleet_.SetList(&one, size());
+      fleet_.LoseMember(&one);
+      Exchange(&one, NoFiles());
+    }
+    fleet_.RunFor(absl::Seconds(1));  // its WAL may lack what only the others have synced
+    fleet_.Crash(survivor, CrashKind::kKill);
+    server::Config& flags = survivor->member->settings().flags;
+    flags.force_new_cluster = true;
+    flags.force_bump_revisions = kBump;
+    fleet_.ExpectRevision(revision + kBump);
+    MayLosePower(survivor);
+    fleet_.RunUntil(kFullStrengthMax, [survivor] { return survivor->member->ready(); });
+    flags.force_new_cluster = false;
+    Settle();
+  }
 
   // Repeats `change` on the leader until `done` holds there.
   template <typename Change, typename Done>

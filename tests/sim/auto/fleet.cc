@@ -35,10 +35,6 @@ Fleet::Fleet(uint64_t seed, bool is_verbose)
   common.flags.initial_cluster_state = "auto";
   common.flags.learners_max = random().Uniform(2) == 0 ? 1 : kMachines;
   if (random().Uniform(2) == 0) common.flags.join_secret = "sixteen bytes or more";
-  common.read_archive = [this] {
-    const bool is_filled = has_archive_ && (has_served() || is_restored_);
-    return is_filled ? absl::AlreadyExistsError("a backup") : absl::OkStatus();
-  };
   for (int index = 0; index <= kMachines; ++index) machines_.push_back(MakeMachine(index, common));
   Tick();
 }
@@ -50,6 +46,11 @@ Fleet::~Fleet() {
 Machine Fleet::MakeMachine(int index, MemberSettings settings) {
   settings.index = index;
   DrawSizes(random(), &settings);
+  settings.read_archive = [this, index] {
+    const bool is_filled =
+        has_archive_ && (has_served() || is_restored_) && !machine(index).has_wrong_archive;
+    return is_filled ? absl::AlreadyExistsError("a backup") : absl::OkStatus();
+  };
   settings.restore = [this, index](const server::BootstrapOptions& cluster) {
     return Restore(machine(index).member.get(), cluster);
   };
@@ -152,6 +153,7 @@ void Fleet::LoseMember(Machine* machine) {
 void Fleet::ExpectRestore() {
   cluster_id_ = 0;
   is_restored_ = true;
+  revision_min_ = 0;
   acknowledged_.clear();
 }
 
@@ -173,15 +175,17 @@ void Fleet::Tick() {
     SimMember* const member = one.member.get();
     if (member->alive() && member->disk().without_power()) Crash(&one, CrashKind::kPowerOff);
     if (one.is_started && !member->alive() && random().Uniform(8) == 0) member->Start();
-    if (member->running()) CheckMember(member);
+    if (member->running() && !one.is_apart) CheckMember(member);
     if (one.is_weak && one.is_wanted && IsKnownAsVoter(one)) one.is_weak = false;
   }
   if (random().Uniform(3) == 0) Write();
+  if (random().Uniform(10) == 0) Read();
 }
 
 // A voter that has not applied the promotion may refuse its vote, and still count on a lost one.
 bool Fleet::IsKnownAsVoter(const Machine& machine) {
-  if (!machine.member->ready() || machine.member->server().is_learner()) return false;
+  if (machine.is_apart || !machine.member->ready() || machine.member->server().is_learner())
+    return false;
   return std::ranges::all_of(Wanted(), [&](const Machine* other) {
     return other->is_weak ||
            (other->member->running() &&
@@ -194,6 +198,8 @@ void Fleet::CheckMember(SimMember* member) {
   if (member->ready()) {
     if (cluster_id_ == 0) cluster_id_ = cluster.cluster_id();
     if (cluster.cluster_id() != cluster_id_) Fail("two clusters serve; one on " + member->name());
+    if (member->server().store().revision() < revision_min_)
+      Fail(member->name() + " lacks the bump");
     if (is_restored_ && member->server().store().revision() < kRestoredRevision) {
       Fail(member->name() + " serves an empty store in place of the lost one");
     }
@@ -221,15 +227,35 @@ void Fleet::Write() {
   options.message = put.SerializeAsString();
   options.on_end = [this, key = put.key(), cluster_id = member.server().identity().cluster_id](
                        const absl::Status& status, const Position&) {
-    if (status.ok() && cluster_id == cluster_id_) acknowledged_.insert(key);
+    if (!status.ok() || cluster_id != cluster_id_) return;
+    acknowledged_.insert(key);
+    last_acknowledged_ = key;
   };
   member.requests().Start(std::move(options));
+}
+
+void Fleet::Read() {
+  const Machine& one = machine(static_cast<int>(random().Uniform(kMachines)));
+  if (!one.member->ready() || one.is_apart || !acknowledged_.contains(last_acknowledged_)) return;
+  etcdserverpb::RangeRequest range;
+  range.set_key(last_acknowledged_);
+  RequestOptions options;
+  options.method = "/etcdserverpb.KV/Range";
+  options.message = range.SerializeAsString();
+  options.on_message = [this, key = range.key()](const std::string& message, const Position&) {
+    etcdserverpb::RangeResponse response;
+    response.ParseFromString(message);
+    if (response.kvs().empty()) Fail("an acknowledged write is lost to a read: " + key);
+    trace_.Count("auto: checked reads");
+  };
+  one.member->requests().Start(std::move(options));
 }
 
 bool Fleet::IsAtFullStrength() {
   const std::vector<Machine*> wanted = Wanted();
   return has_served() && std::ranges::all_of(wanted, [&](const Machine* one) {
            if (one->is_weak || !one->member->ready()) return false;
+           if (one->member->disk().without_power()) return false;
            const membership::Cluster& cluster = one->member->server().cluster();
            return cluster.Learners().empty() && cluster.Voters().size() == wanted.size();
          });

@@ -21,12 +21,14 @@ namespace etcdd::sim {
 
 struct Machine {
   std::unique_ptr<SimMember> member;
-  bool is_wanted = false;    // the operator wants it in the cluster
-  bool is_started = false;   // the supervisor keeps its process running
-  bool is_weak = false;      // no quorum may count on its disk
-  bool is_stranger = false;  // it must never be added
-  bool may_stop = false;     // it has files with which it must refuse to run
-  uint64_t removed_id = 0;   // the operator has removed it, and not admitted it again
+  bool is_wanted = false;          // the operator wants it in the cluster
+  bool is_started = false;         // the supervisor keeps its process running
+  bool is_weak = false;            // no quorum may count on its disk
+  bool is_stranger = false;        // it must never be added
+  bool may_stop = false;           // it has files with which it must refuse to run
+  bool is_apart = false;           // it serves another cluster, as the operator has chosen
+  bool has_wrong_archive = false;  // its --backup-url leads to an empty place
+  uint64_t removed_id = 0;         // the operator has removed it, and not admitted it again
 };
 
 class Fleet {
@@ -66,6 +68,8 @@ class Fleet {
   bool has_served() const { return cluster_id_ != 0; }
   // All disks are lost. The next cluster must have the archive's data.
   void ExpectRestore();
+  // No member may serve a lower revision, until the next restore.
+  void ExpectRevision(int64_t revision) { revision_min_ = revision; }
   // The wanted machines are all the members, and all vote and serve.
   bool IsAtFullStrength();
   // Each wanted machine must have every acknowledged write.
@@ -76,6 +80,8 @@ class Fleet {
   absl::Status Restore(SimMember* member, const server::BootstrapOptions& cluster);
   void Tick();
   void Write();
+  // A linearizable read of the last acknowledged write, on any machine.
+  void Read();
   void CheckMember(SimMember* member);
   bool IsKnownAsVoter(const Machine& machine);
   void OnExit(SimMember* member, const absl::Status& status);
@@ -91,7 +97,9 @@ class Fleet {
   bool is_restored_ = false;
   std::set<uint64_t> run_ids_;
   std::set<uint64_t> lost_ids_;
+  int64_t revision_min_ = 0;
   uint64_t writes_ = 0;
+  std::string last_acknowledged_;
   std::set<std::string> acknowledged_;
 };
 

@@ -53,9 +53,17 @@ bool HasOwnLineage(const Evidence& evidence, const Candidate& candidate) {
          !IsOfAnotherCluster(evidence, candidate);
 }
 
+// Forcing changes the bootstrap id, so this outlasts the flag. The log does not show whether the
+// revision was bumped then.
+bool WasForcedSince(const Evidence& evidence, const Candidate& candidate) {
+  return HasOwnLineage(evidence, candidate) &&
+         evidence.catalog.Find(IdOf(candidate))->BootstrapId() != evidence.bootstrap_id;
+}
+
 bool MayContinue(const Evidence& evidence, const Candidate& candidate) {
   const Ancestry& own = evidence.ancestry;
   if (candidate.finding != Finding::kOwn || IsInTheFuture(evidence, candidate)) return false;
+  if (WasForcedSince(evidence, candidate)) return false;
   if ((own.is_copy || own.is_forced) && (candidate.tail.unique_entry.index <= own.start_index ||
                                          candidate.tail.position.index < own.ready_index)) {
     return false;
@@ -156,12 +164,13 @@ Beginning WhyBegin(const Evidence& evidence, const Candidate* parent) {
   if (parent == nullptr && own.record.has_value() && own.record->restored_before != 0) {
     return {Reason::kRestore, beside, "it was restored from " + own.record->timeline.Name()};
   }
-  const Cause cause = own.is_forced ? Cause::kForced : beside;
+  const bool is_forced = own.is_forced || (parent != nullptr && WasForcedSince(evidence, *parent));
+  const Cause cause = is_forced ? Cause::kForced : beside;
   if (parent != nullptr && own.is_copy) {
     return {Reason::kCopy, cause,
             "the data directory was copied, moved or renamed; it followed " + IdOf(*parent).Name()};
   }
-  if (own.is_forced) return {Reason::kForced, cause, "--force-new-cluster"};
+  if (is_forced) return {Reason::kForced, cause, "--force-new-cluster"};
   if (parent == nullptr) return {Reason::kFirst, cause, "the archive has no log of this cluster"};
   const std::string timeline = "timeline " + IdOf(*parent).Name();
   if (parent->finding == Finding::kOther || parent->tail.position.revision > evidence.revision) {

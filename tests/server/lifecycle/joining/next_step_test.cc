@@ -19,6 +19,7 @@ class NextStepTest : public ::testing::Test {
   NextStepTest() {
     config_.name = "a";
     config_.initial_cluster_state = "auto";
+    config_.initial_cluster_token = "shop";
     view_.self.id = 1;
     view_.peers.resize(2);
     for (size_t at = 0; at < 2; ++at) {
@@ -71,6 +72,19 @@ TEST_F(NextStepTest, AnArchiveThatCannotBeReadIsNotEmpty) {
   config_.backup.restores_if_empty = true;
   view_.archive = absl::UnavailableError("no route");
   EXPECT_THAT(Reason(), HasSubstr("no route"));
+}
+
+TEST_F(NextStepTest, TheDefaultTokenNeedsTwoMatchingMembersOrTheOnlyVoter) {
+  config_.initial_cluster_token = server::Config().initial_cluster_token;
+  config_.initial_cluster = *server::ParseInitialCluster("b=http://b:2380,c=http://c:2380");
+  const membership::Member b{2, "b", {"http://b:2380"}, {}};
+  const membership::Member d{4, "d", {"http://d:2380"}, {}};
+  RunsIn(0, 0xaa, {b});
+  EXPECT_EQ(Next(), Action::kAsk);
+  RunsIn(0, 0xaa, {b, {3, "x", {"http://c:2380"}, {}}, d});
+  EXPECT_THAT(Reason(), HasSubstr("does not name its members"));
+  RunsIn(0, 0xaa, {b, {3, "c", {"http://c:2380"}, {}}, d});
+  EXPECT_EQ(Next(), Action::kAsk);
 }
 
 TEST_F(NextStepTest, AMemberWithOldFilesFoundsNothing) {

@@ -8,6 +8,7 @@
 
 #include "proto/wal_metadata.pb.h"
 #include "raft/conf_change.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/random.h"
 #include "server/consensus/raft_loop.h"
 #include "server/lifecycle/repair/damage_note.h"
@@ -40,7 +41,7 @@ TEST(DamageTest, AnErrorSaysWhatIsDamaged) {
 }
 
 TEST(DamageTest, AnIoErrorIsNoDamageOfTheLog) {
-  const absl::Status failed = absl::DataLossError("read 0-0.wal: Input/output error");
+  const absl::Status failed = base::WithErrno(EIO, absl::DataLossError("read 0-0.wal"));
   EXPECT_EQ(PartDamagedBy(server::LogDamage(failed)), std::nullopt);
 }
 

@@ -1,0 +1,109 @@
+#pragma once
+
+// What a data directory holds, as one value. DecideStart (start_decision.h) says what it leads to.
+//
+//   below member/           it says                                 it is there
+//   etcdd.version           the files are etcdd's, in this format   before any other file
+//   etcdd.lock              locked: a process uses the directory    from the first start on
+//   etcdd.id                the member id for the next WAL          until that WAL is complete
+//   etcdd.damaged           how far a repair has come (Note)        until the member votes again
+//   etcd-cluster            which etcd's rules apply                in a mixed cluster
+//   etcd-log-end            up to which entry etcd wrote the WAL    after an in-place migration
+//   wal/                    member id, cluster id, entries          once the member has a cluster
+//   snap/wal-end            there was a WAL, and how long it was    with the WAL
+//   snap/etcdd.db*          the database                            before the WAL
+//   snap/member.unfinished  the files are incomplete                during a founding or a restore
+//   snap/etcdd.restored     no repair may replace the files         from a restore until it serves
+//   snap/etcdd.owner        who has served from here, and where     once it has served
+//   snap/etcdd.bootstrap    which history of the cluster this is    after the WAL
+//   snap/etcdd.timeline     which timeline of the archive this is   with --backup-url
+//
+// The legal combinations, which a crash can leave:
+//
+//   Layout        Log       Note                      the member
+//   kEmpty        -         -                         has never started
+//   kHalfFounded  -         -                         was killed while it founded or restored
+//   kOurs         kNone     kNone, kRejoins           looks for a cluster
+//   kOurs         kEmpty    kNone, kRejoins           has joined, and received nothing
+//   kOurs         kPresent  any but kOfOtherMember    has data
+//   kOurs         any       kDeleting, kSettingAside  was killed while it gave up its files
+//
+// Lost files and operators can make all others, so DecideStart has an answer for each.
+//
+// Invariants:
+//   1. The owner file and all WAL segments name one member of one cluster.
+//   2. A directory with any sign of an earlier WAL never starts as a new member.
+//   3. A start deletes only a WAL that has acknowledged nothing: a half-founded or an empty one.
+//      All other files go only in a repair (repair/README.md).
+//   4. Only a process that has the lock deletes files.
+//
+// ReadDirectory blocks.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/base/file_system.h"
+#include "server/config/config.h"
+#include "server/lifecycle/repair/damage_note.h"
+#include "server/lifecycle/repair/member_log.h"
+#include "server/lifecycle/repair/owner.h"
+
+namespace etcdd::server {
+
+struct DirectoryState {
+  enum class Layout : uint8_t {
+    kEmpty,        // no file of a member
+    kOurs,         // etcdd.version names a known format
+    kEtcd,         // snap/db is etcd's database
+    kVersionLost,  // a member's files, and etcdd.version is missing or corrupt
+    kHalfFounded,  // member.unfinished and etcdd.id; a WAL, if any, has that id
+    kUnusable,     // a newer format, a proxy's files, or unfinished work of etcddutl
+  };
+  enum class Log : uint8_t {
+    kNone,     // no WAL, and no sign of one
+    kLost,     // no WAL, but wal-end or etcdd.owner
+    kEmpty,    // only with `auto`: a WAL without entries, and no etcdd.owner
+    kPresent,  // any other WAL; it may be corrupt
+  };
+  enum class Note : uint8_t {
+    kNone,
+    kOfOtherMember,  // an operator has put other files beside it
+    kUnconfirmed,    // it names corruption that this start has not found yet
+    kLogFails,       // it names the WAL, and reading that fails again
+    kDeleting,       // the member has a new id; its files may be half deleted
+    kSettingAside,   // it was removed and added again; its files may be half moved
+    kRejoins,        // the old files are gone
+  };
+
+  Layout layout = Layout::kEmpty;
+  // Why no member runs on this layout, or why the WAL fails. With the remedy.
+  absl::Status problem;
+  std::vector<std::string> unknown_names;
+  bool had_wal = false;  // by wal/ or wal-end
+  bool has_note = false;
+
+  // The rest is read only under the lock: another process could change it.
+  bool is_locked = false;
+  Log log = Log::kNone;
+  Note note = Note::kNone;
+  repair::Damage noted;  // the note's content
+  std::optional<repair::Owner> owner;
+  // The path of a second member directory in or above the data directory; empty: there is none.
+  std::string other_data;
+  // The members by the WAL. That takes a whole pass, so it is read only with `auto`, for a member
+  // that is forced or may be alone. It has no voters if they are not known.
+  repair::LogFacts members;
+
+  bool IsAlone() const { return members.others.empty() && !members.voters.empty(); }
+};
+
+// Changes nothing. An error: the files cannot be read, a volume hides them, or they break
+// invariant 1.
+absl::StatusOr<DirectoryState> ReadDirectory(base::FileSystem& fs, const Config& config,
+                                             bool is_locked);
+
+}  // namespace etcdd::server

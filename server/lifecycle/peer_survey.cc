@@ -1,0 +1,71 @@
+#include "server/lifecycle/peer_survey.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "server/lifecycle/joining/joiner.h"
+#include "server/start/join.h"
+
+namespace etcdd::server {
+namespace {
+
+void ReadMembersReply(const membership::PeerIdentity& own, const PeerReply& reply,
+                      SurveyedPeer* peer) {
+  using enum SurveyedPeer::Kind;
+  if (joining::SeeksPlace(reply.body)) {
+    peer->kind = kWithoutLog;
+    return;
+  }
+  if (reply.sender.cluster_id == 0) return;
+  const bool is_own = membership::SharesRemovals(own, reply.sender);
+  auto members =
+      membership::MembersFromJson(reply.body).value_or(std::vector<membership::Member>());
+  if (!is_own && members.empty()) return;  // it is starting
+  peer->kind = is_own ? kOwnCluster : kOtherCluster;
+  peer->cluster_id = reply.sender.cluster_id;
+  peer->member_id = reply.sender.member_id;
+  peer->members = std::move(members);
+}
+
+}  // namespace
+
+Survey PeersToSurvey(const Config& config, const std::vector<std::vector<std::string>>& more_urls) {
+  Survey peers;
+  for (const membership::Member& one : OtherMembers(config)) {
+    peers.push_back({one.name, one.peer_urls});
+  }
+  for (const std::vector<std::string>& urls : more_urls) {
+    if (std::ranges::count(peers, urls, &SurveyedPeer::urls) == 0) peers.push_back({"", urls});
+  }
+  return peers;
+}
+
+void SurveyPeers(PeerClient& client, Survey earlier, Timeouts timeouts, bool asks_for_quorum,
+                 std::function<void(Survey)> done) {
+  if (earlier.empty()) return done({});
+  struct Round {
+    Survey peers;
+    std::function<void(Survey)> done;
+    size_t unanswered = 0;
+  };
+  const auto round = std::make_shared<Round>(Round{std::move(earlier), std::move(done)});
+  const membership::PeerIdentity own = client.IdentityFor(0);
+  for (SurveyedPeer& peer : round->peers) {
+    if (peer.kind != SurveyedPeer::Kind::kOtherCluster) peer = {peer.name, peer.urls};
+    const auto ask = [&](const char* path, std::function<void(const PeerReply&)> take) {
+      ++round->unanswered;
+      client.Ask(peer.urls, {"GET", path, {}, {}, {}}, timeouts.QuestionAtStart(),
+                 [round, take = std::move(take)](const absl::StatusOr<PeerReply>& reply) {
+                   if (reply.ok()) take(*reply);
+                   if (--round->unanswered == 0) round->done(std::move(round->peers));
+                 });
+    };
+    ask("/members", [own, &peer](const PeerReply& reply) { ReadMembersReply(own, reply, &peer); });
+    if (!asks_for_quorum) continue;
+    ask("/downgrade/enabled",
+        [&peer](const PeerReply& reply) { peer.has_quorum = reply.status == 200; });
+  }
+}
+
+}  // namespace etcdd::server

@@ -1,0 +1,40 @@
+#pragma once
+
+// Asks who answers at the peer URLs that a member with data knows. The questions name no cluster,
+// so members of other clusters answer too.
+//
+// Confined to the loop.
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "server/config/config.h"
+#include "server/membership/member.h"
+#include "server/membership/peer_client.h"
+
+namespace etcdd::server {
+
+struct SurveyedPeer {
+  enum class Kind : uint8_t { kSilent, kWithoutLog, kOwnCluster, kOtherCluster };
+
+  std::string name;  // in --initial-cluster; empty: only the WAL knows these URLs
+  std::vector<std::string> urls;
+  Kind kind = Kind::kSilent;
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;  // 0: it does not say
+  std::vector<membership::Member> members = {};
+  bool has_quorum = false;  // it has made a linearizable read; asked only before forcing
+};
+using Survey = std::vector<SurveyedPeer>;
+
+// The other members of --initial-cluster, and those at `more_urls`. All are silent.
+Survey PeersToSurvey(const Config& config, const std::vector<std::vector<std::string>>& more_urls);
+
+// Asks all at once. Silence does not replace an earlier answer of another cluster. `done` may run
+// within the call. Requires: `client` has this member's identity.
+void SurveyPeers(PeerClient& client, Survey earlier, Timeouts timeouts, bool asks_for_quorum,
+                 std::function<void(Survey)> done);
+
+}  // namespace etcdd::server

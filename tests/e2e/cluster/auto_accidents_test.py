@@ -1,0 +1,214 @@
+#!/usr/bin/env python3
+"""Something is left over, wrong or late at a start. No member serves an empty or stale store."""
+
+import json
+import os
+import shutil
+import unittest
+
+import grpc
+
+from archive_case import backup_metric
+from auto_case import (AUTO, TOKEN, AutoCase, give_secret, kill, launch, page, side_by_side,
+                       url_of, wipe)
+from directories import digest
+from doctor_case import names, utl
+from http_pages import metric
+
+BUMP = 1_000_000
+FORCE = ["--force-new-cluster", f"--force-new-cluster-bump-amount={BUMP}"]
+LEFTOVER = "holds a cluster of one"
+NEWER = "the archive holds newer writes"
+
+
+class AccidentCase(AutoCase):
+    def await_condition(self, m, name):
+        self.report_where(lambda report: name in names(report), m)
+
+    def revision(self, m):
+        return self.ask(m, lambda client: client.get(b"k")).header.revision
+
+    def with_archive(self, members):
+        folder = f"{members[0].scratch}/archive"
+        for m in members:
+            m.args += ["--backup-url", f"file://{folder}"]
+        return folder
+
+    def await_archived(self, members):
+        revision = self.revision(members[0])
+        self.eventually("the writes in the archive", lambda: any(
+            backup_metric(m, "revision") >= revision
+            and backup_metric(m, "restorable_from_timestamp_seconds") for m in members))
+
+
+class LeftoverTest(AccidentCase):
+    def test_a_machine_that_ran_alone_stops_serving_and_keeps_its_files(self):
+        *others, m = members = self.found(self.planned(3))
+        wipe(m)
+        m.args += ["--initial-cluster-state=new", f"--initial-cluster={m.name}={m.peer_url}"]
+        m.start().terminate()
+        m.args.pop()
+        self.await_condition(m.start(), "other_cluster")
+        m.args.pop()
+        kill(*members)
+        self.await_ready(m.launch())
+        launch(*others)
+        self.assert_waits(m, LEFTOVER)
+        m.kill()
+        files = digest(m.data_dir)
+        self.assert_waits(m.launch(), LEFTOVER)
+        self.assertEqual(digest(m.data_dir), files)
+        os.rename(m.data_dir, m.data_dir + ".leftover")
+        self.assert_whole(members)
+
+    def test_data_in_a_subdirectory_rules_out_founding(self):
+        first, m = members = self.planned(2)
+        other = self.member(data_dir=os.path.join(m.data_dir, "default.etcd"))
+        other.start().terminate()
+        launch(*members)
+        self.assert_waits(first, f"holds other data in {other.data_dir}")
+        os.rename(other.data_dir, m.data_dir + ".other")
+        self.await_ready(m)
+        m.kill()
+        os.rename(m.data_dir + ".other", other.data_dir)
+        self.await_condition(m.start(), "other_data")
+
+    def test_a_restore_waits_for_its_archive(self):
+        m, = members = self.planned(1)
+        folder = self.with_archive(members)
+        self.await_archived(self.found(members))
+        wipe(m)
+        os.rename(folder, folder + ".away")
+        m.args.append("--backup-restore-if-empty")
+        self.assert_waits(m.launch(), "does not exist")
+        self.assertFalse(os.path.exists(folder))
+        os.rename(folder + ".away", folder)
+        self.assert_whole(members)
+
+    def test_volumes_come_late(self):
+        _, *late = members = self.found(self.planned(3))
+        ids = self.assert_whole(members)
+
+        def unmount(*some):
+            kill(*some)
+            for m in some:
+                os.rename(m.data_dir, m.data_dir + ".volume")
+                m.launch()
+
+        def mount(m, beneath):
+            os.rename(m.data_dir, m.data_dir + beneath)
+            os.rename(m.data_dir + ".volume", m.data_dir)
+
+        def replaced_at(m):
+            return metric(page(url_of(m) + "/metrics")[1],
+                          "etcdd_member_replaced_timestamp_seconds")
+
+        unmount(*late)
+        for m in late:
+            self.assert_waits(m, "this member is empty")
+        for m in late:
+            mount(m, ".empty")
+        self.assertEqual(self.assert_whole(members), ids)
+        self.assertEqual(replaced_at(m), 0)
+
+        unmount(m)
+        self.assert_whole(members)
+        self.await_condition(members[0], "member_replaced")
+        self.assertGreater(replaced_at(m), 0)
+        mount(m, ".replaced")
+        self.eventually("a second replacement", lambda: "its old data is set aside" in m.log_text())
+        self.assert_whole(members)
+
+
+class ForcingTest(AccidentCase):
+    def test_a_stale_survivor_bumps_once_and_the_leftover_flags_do_nothing(self):
+        *lost, m = members = self.planned(3)
+        self.with_archive(members)
+        self.assert_whole(self.found(members))
+        had = self.revision(m)
+        m.terminate()
+        self.ask(lost[0], lambda client: client.put(b"lost", b"write"))
+        self.await_archived(lost)
+        wipe(*lost)
+        m.args += FORCE
+        launch(*members)
+        ids = self.assert_whole(members)
+        self.assertIn(NEWER, m.log_text())
+        for one in members:
+            self.assertEqual(self.revision(one), had + BUMP)
+            self.assert_code(grpc.StatusCode.OUT_OF_RANGE, "compacted", self.client(one).get, b"k",
+                             revision=had + 1)
+        self.await_condition(m, "force_flag_set")
+        m.kill()
+        m.launch()
+        self.assertEqual(self.assert_whole(members), ids)
+        self.assertEqual(self.revision(m), had + BUMP)
+
+    def test_an_archive_that_was_away_gets_the_bump(self):
+        m, = members = self.planned(1, state="new")
+        folder = self.with_archive(members)
+        self.await_archived(self.found(members))
+        m.kill()
+        usual = m.args
+        m.args = [*usual, *FORCE, "--backup-url="]
+        self.await_ready(m.launch())
+        m.kill()
+        m.args = usual
+        self.ask(m.start(), lambda client: client.put(b"later", b"write"))
+        self.assertGreater(self.revision(m), BUMP)
+        path = f"{m.scratch}/restored.db"
+
+        def restores_the_same():
+            if utl("backup", "restore", f"file://{folder}", "--to-file", path,
+                   "--keep-revision").returncode:
+                return False
+            said = json.loads(utl("hashkv", path, "-w", "json").stdout)
+            os.remove(path)
+            return said["hashRevision"] == self.revision(m)
+        self.eventually("a restore with the bumped revision", restores_the_same)
+
+        # A database that was rebuilt from the WAL would lack the bump.
+        m.kill()
+        shutil.rmtree(m.backend_dir())
+        self.assertEqual(m.run_to_end(), 1)
+
+
+class MembersTest(AccidentCase):
+    def resize(self, through, members, *flags):
+        return utl("resize", "--endpoints", ",".join(m.endpoint for m in through),
+                   "--members", self.shop.initial_cluster(members), *flags)
+
+    def test_a_plain_member_does_not_join_a_cluster_with_peer_tls(self):
+        first, = self.planned(1, "--peer-auto-tls", scheme="https")
+        m = self.member(*AUTO, "--peer-auto-tls")
+        url = f"http://127.0.0.1:{m.peer_port}"
+        m.args += ["--name=plain", f"--initial-advertise-peer-urls={url}",
+                   f"--initial-cluster={self.shop.initial_cluster()},plain={url}",
+                   "--initial-cluster-token", TOKEN]
+        give_secret(first, m)
+        self.found([first])
+        self.assert_waits(m.launch(), "a peer URL without it")
+        self.assert_whole([first])
+
+    def test_resize_moves_a_cluster_through_a_member_that_leaves(self):
+        kept, *leaving = old = self.found(self.planned(3))
+        new = self.newcomers(2)
+        self.eventually("a learner", lambda: "added" in self.resize(
+            leaving[:1], [kept, *new], "--timeout=1s").stdout)
+        self.assertEqual({url for url, (_, learner) in self.listed(kept).items() if not learner},
+                         {m.peer_url for m in old})
+        # The learner that waits does not delay a replacement.
+        wipe(kept)
+        self.await_ready(kept.launch())
+        launch(*new)
+        done = self.resize(leaving[:1], [kept, *new])
+        self.assertEqual(done.returncode, 0, done)
+        self.assert_whole([kept, *new])
+
+
+def load_tests(loader, *_):
+    return side_by_side(loader, MembersTest, LeftoverTest, ForcingTest)
+
+
+if __name__ == "__main__":
+    unittest.main()

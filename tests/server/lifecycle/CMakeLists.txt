@@ -1,0 +1,1 @@
+etcdd_test(NAME start_decision_test SOURCES start_decision_test.cc DEPENDS etcdd_lifecycle)

@@ -65,12 +65,15 @@ class Resizer {
     return absl::FailedPreconditionError(absl::StrCat(
         ForTerminal(leaving->name()), " stays until ", voters_min_, " other voters are healthy. ",
         "Start all members of --members, promote the learners, and repeat this command",
-        added.ok() ? "" : ". The next member was not added: ", added.message()));
+        added.ok() ? ""
+                   : ". A learner that is to stay one needs a higher --max-learners. The next "
+                     "member was not added: ",
+        added.message()));
   }
 
   // The client URLs of the voters that stay, as last listed.
   std::vector<std::string> Endpoints() const {
-    std::vector<std::string> urls;
+    std::vector<std::string> urls = told_by_learner_;
     for (const Member& member : listed_.members()) {
       if (member.islearner() || !Stays(member)) continue;
       urls.insert(urls.end(), member.clienturls().begin(), member.clienturls().end());
@@ -89,13 +92,29 @@ class Resizer {
     return !member.islearner() && !member.clienturls().empty() && !down_.contains(member.id());
   }
 
+  void AskLearnerForVoters(client::Client& client) {
+    v1::OverviewResponse overview;
+    if (!client.Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), &overview).ok()) return;
+    if (cluster_id_ == 0) cluster_id_ = overview.header().cluster_id();
+    told_by_learner_.clear();
+    for (const v1::MemberOverview& member : overview.members()) {
+      if (member.is_learner()) continue;
+      told_by_learner_.insert(told_by_learner_.end(), member.client_urls().begin(),
+                              member.client_urls().end());
+    }
+  }
+
   absl::Status ReadMembers(client::Client& client) {
     etcdserverpb::MemberListRequest list;
     list.set_linearizable(true);
     etcdserverpb::MemberListResponse listed;
-    ETCDD_RETURN_IF_ERROR(client.Call(&ClusterStub::MemberList, list, &listed));
+    const absl::Status read = client.Call(&ClusterStub::MemberList, list, &listed);
+    if (base::IsApiError(read, base::ErrorId::kNotSupportedForLearner)) AskLearnerForVoters(client);
+    ETCDD_RETURN_IF_ERROR(read);
+    told_by_learner_.clear();
     const bool is_first = listed_.members().empty();
-    if (!is_first && listed.header().cluster_id() != listed_.header().cluster_id()) {
+    if (cluster_id_ == 0) cluster_id_ = listed.header().cluster_id();
+    if (listed.header().cluster_id() != cluster_id_) {
       return absl::UnavailableError(client.endpoint() + " leads to another cluster");
     }
     listed_ = std::move(listed);
@@ -115,7 +134,7 @@ class Resizer {
   }
 
   // A learner that runs already may be meant to stay one. Then the new list has fewer voters than
-  // members. That is not certain, so it never justifies a cluster that survives no failure.
+  // members. That is not certain, so it counts only if the cluster shrinks, and never below three.
   void ChooseVotersMin() {
     constexpr int64_t kTolerantVoters = 3;
     for (const Member& member : listed_.members()) {
@@ -123,9 +142,11 @@ class Resizer {
         old_learners_.insert(member.id());
       }
     }
+    voters_min_ = std::ranges::count(listed_.members(), false, &Member::islearner);
+    if (std::ssize(wanted_) >= voters_min_) return;
     voters_min_ = std::min<int64_t>(
-        {std::ranges::count(listed_.members(), false, &Member::islearner), std::ssize(wanted_),
-         std::max<int64_t>(std::ssize(wanted_) - std::ssize(old_learners_), kTolerantVoters)});
+        std::ssize(wanted_),
+        std::max<int64_t>(std::ssize(wanted_) - std::ssize(old_learners_), kTolerantVoters));
   }
 
   absl::Status CheckWanted() const {
@@ -186,6 +207,8 @@ class Resizer {
 
   const std::vector<server::InitialMember> wanted_;
   etcdserverpb::MemberListResponse listed_;
+  uint64_t cluster_id_ = 0;                   // of the first answer
+  std::vector<std::string> told_by_learner_;  // client URLs of voters
   std::set<uint64_t> down_;
   // These two are fixed by the first list.
   std::set<uint64_t> old_learners_;

@@ -458,14 +458,15 @@ int RunInDirectory(const Config& config, RunHistory* history, int* stop_signal) 
   return 1;
 }
 
-// Whether a volume has come late. Either the member still waited, or it had replaced itself and the
-// path leads to the files of its former id.
+// Whether a volume has come late. Either the member still waited, or it began empty and the path
+// leads to the files of its former id. A member that had data has lost its volume instead.
 bool MayUseNewDirectory(const Config& config, const RunHistory& history) {
   if (!config.IsAuto()) return false;
   if (history.is_waiting) return true;
   const DataDir dir(config.data_dir, config.wal_dir);
   const auto owner = repair::FindOwner(*base::NewPosixFileSystem(), dir).value_or(std::nullopt);
-  return owner.has_value() && !owner->peer_urls.empty() && owner->member_id != history.member_id;
+  return history.began_empty && owner.has_value() && owner->member_id != history.member_id &&
+         (owner->member_id == history.replaced_id || !owner->peer_urls.empty());
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #pragma once
 
-// What a data directory holds, as one value. DecideStart (start_decision.h) says what it leads to.
+// What a data directory holds, as one value. DecideStart (start_decision.h) says what it leads to,
+// one step in each call.
 //
 //   below member/           it says                                 it is there
 //   etcdd.version           the files are etcdd's, in this format   before any other file
@@ -93,11 +94,13 @@ struct DirectoryState {
   repair::Damage noted;  // the note's content
   std::optional<repair::Owner> owner;
   // The path of a second member directory in or above the data directory; empty: there is none.
+  // It keeps StartAction::kFindPlace from founding a cluster.
   std::string other_data;
   // The members by the WAL. That takes a whole pass, so it is read only with `auto`, for a member
   // that is forced or may be alone. It has no voters if they are not known.
   repair::LogFacts members;
 
+  bool HasOneVoter() const { return members.voters.size() == 1; }
   bool IsAlone() const { return members.others.empty() && !members.voters.empty(); }
 };
 

@@ -26,6 +26,11 @@ constexpr absl::Duration kPeerWatchInterval = absl::Seconds(1);
 constexpr absl::Duration kStoredPollInterval = absl::Milliseconds(10);
 constexpr absl::Duration kReplacementReportedFor = absl::Hours(1);
 
+// Learners do not count: an empty peer joins leftover data too.
+bool IsOnlyVoter(const membership::Cluster& cluster) {
+  return cluster.Voters() == std::vector<uint64_t>{cluster.local_member_id()};
+}
+
 }  // namespace
 
 MemberRun::MemberRun(Config* config, Parts parts)
@@ -45,7 +50,8 @@ void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
       ETCDD_LOG(
           kWarn,
           "the archive holds newer writes than this forced member; to keep them, stop it and run "
-          "`etcddutl backup restore`",
+          "`etcddutl backup restore --timeline NAME` with the timeline that ends at this "
+          "archive-revision in `etcddutl backup list`",
           {{"archive-revision", archived_revision_}, {"revision", server_->store().revision()}});
     }
     if (is_isolated()) return RestartForBump();
@@ -101,7 +107,7 @@ void MemberRun::RestartForBump() {
 
 void MemberRun::WatchPeers() {
   if (server_->stopped()) return;
-  if (server_->cluster().members().size() > 1) return OnSurvey({});
+  if (!IsOnlyVoter(server_->cluster())) return OnSurvey({});
   SurveyPeers(*host_.peer_client(), PeersToSurvey(config_, {}), config_.timeouts(),
               /*asks_for_quorum=*/false, [this](Survey peers) { OnSurvey(std::move(peers)); });
 }
@@ -109,12 +115,12 @@ void MemberRun::WatchPeers() {
 void MemberRun::OnSurvey(Survey peers) {
   if (server_ == nullptr || server_->stopped()) return;
   parts_.server.strand->PostAfter(kPeerWatchInterval, [this] { WatchPeers(); });
-  const auto& members = server_->cluster().members();
-  watched_peers_ = members.size() == 1 ? std::move(peers) : Survey();
+  const membership::Cluster& cluster = server_->cluster();
+  watched_peers_ = IsOnlyVoter(cluster) ? std::move(peers) : Survey();
   if (!config_.IsAuto() || watched_peers_.empty()) return;
   repair::LogFacts alone;
-  alone.voters = {members.front().id};
-  alone.own_urls = members.front().peer_urls;
+  alone.voters = {cluster.local_member_id()};
+  alone.own_urls = cluster.member(cluster.local_member_id())->peer_urls;
   const absl::Status leftover = CheckNotLeftOver(config_, alone.own_urls, watched_peers_);
   if (leftover.ok()) return;
   history_.leftover.emplace(std::move(alone), watched_peers_);

@@ -44,8 +44,9 @@ struct RunHistory {
   std::optional<ForcedEntry> bump_after;  // the result of StartAction::kApplyForcedLog
   // The last run has stopped since its data is left over: its members, and its peers' answers.
   std::optional<std::pair<repair::LogFacts, Survey>> leftover;
-  bool is_waiting = false;  // for a cluster, with no data that it could serve
-  uint64_t member_id = 0;   // of the last server
+  bool is_waiting = false;   // for a cluster, with no data that it could serve
+  bool began_empty = false;  // it has joined or founded a cluster
+  uint64_t member_id = 0;    // of the last server
   // The member whose place this one took when it started without data; 0: none.
   uint64_t replaced_id = 0;
   absl::Time replaced_at = absl::UnixEpoch();

@@ -57,7 +57,7 @@ absl::Status MemberRun::Open() {
     const StartStep step = DecideStart(config_, facts_);
     action_ = step.action;
     history_.is_waiting = action_ == StartAction::kFindPlace ||
-                          (action_ == StartAction::kWait && facts_.directory.IsAlone());
+                          (action_ == StartAction::kWait && facts_.directory.HasOneVoter());
     ETCDD_RETURN_IF_ERROR(Act(step));
   }
   history_.is_waiting = false;
@@ -319,6 +319,7 @@ absl::Status MemberRun::FindPlace() {
     new_place_.reset();
     return absl::OkStatus();
   }
+  history_.began_empty |= !rejoins_.has_value();
   if (new_place_->replaced_id != 0 && !rejoins_.has_value()) {
     history_.replaced_id = new_place_->replaced_id;
     history_.replaced_at = host_.clock().Wall();

@@ -31,7 +31,7 @@ bool ProvesQuorum(const repair::LogFacts& log, const Survey& peers) {
 std::optional<StartStep> DecideByPeers(const Config& config, const StartFacts& facts) {
   using enum StartAction;
   const DirectoryState& dir = facts.directory;
-  const bool may_be_leftover = dir.IsAlone() && config.initial_cluster.size() > 1;
+  const bool may_be_leftover = dir.HasOneVoter() && config.initial_cluster.size() > 1;
   const bool may_force = config.force_new_cluster && !facts.has_applied_forced_log;
   if (!may_be_leftover && !may_force) return std::nullopt;
   if (!facts.peers.has_value()) return StartStep{kAskPeers};
@@ -52,6 +52,13 @@ std::optional<StartStep> DecideByPeers(const Config& config, const StartFacts& f
   }
   return StartStep{kWait,
                    absl::UnavailableError("it looks for a quorum before it forces a cluster")};
+}
+
+absl::Status LeftOver(const Config& config, const std::string& evidence) {
+  return absl::FailedPreconditionError(absl::StrCat(
+      config.data_dir, " holds a cluster of one, but ", evidence, ". To join the others, move ",
+      config.data_dir, config.wal_dir.empty() ? "" : " and ", config.wal_dir,
+      " away. To serve this data, list only this member in --initial-cluster"));
 }
 
 absl::Status NothingToForce(uint64_t new_id) {
@@ -111,25 +118,25 @@ StartStep DecideStart(const Config& config, const StartFacts& facts) {
 absl::Status CheckNotLeftOver(const Config& config, const std::vector<std::string>& own_urls,
                               const Survey& peers) {
   const std::vector<std::string> urls = UrlTexts(config.initial_advertise_peer_urls);
-  // One address may lead to a stranger. It is enough only if the list has no other, or if the data
-  // was made with other settings.
-  const int needed = peers.size() > 1 && std::ranges::is_permutation(own_urls, urls) ? 2 : 1;
+  const bool has_other_settings = !std::ranges::is_permutation(own_urls, urls);
+  if (has_other_settings && config.backup.restores_if_empty && !config.force_new_cluster) {
+    return LeftOver(config, "that has other peer URLs, and a restore is requested");
+  }
   std::map<uint64_t, int> witnesses;  // by cluster
   for (const SurveyedPeer& peer : peers) {
     const auto is_this = [&](const membership::Member& one) { return one.HasAnyOf(urls); };
     const auto is_peer = [&](const membership::Member& one) {
       return one.name == peer.name && !one.client_urls.empty();
     };
+    const bool lists_this = std::ranges::any_of(peer.members, is_this);
     if (peer.kind != SurveyedPeer::Kind::kOtherCluster ||
-        std::ranges::none_of(peer.members, is_this) ||
-        std::ranges::none_of(peer.members, is_peer) || ++witnesses[peer.cluster_id] < needed) {
+        std::ranges::none_of(peer.members, is_peer) || (!lists_this && !has_other_settings)) {
       continue;
     }
-    return absl::FailedPreconditionError(
-        absl::StrCat(config.data_dir, " holds a cluster of one, but its peers form cluster ",
-                     base::LogId(peer.cluster_id), ", which lists this member. To join them, move ",
-                     config.data_dir, config.wal_dir.empty() ? "" : " and ", config.wal_dir,
-                     " away. To serve this data, list only this member in --initial-cluster"));
+    // One address may lead to a stranger, so it needs a second sign.
+    const int needed = lists_this && (has_other_settings || peers.size() == 1) ? 1 : 2;
+    if (++witnesses[peer.cluster_id] < needed) continue;
+    return LeftOver(config, "its peers form cluster " + base::LogId(peer.cluster_id));
   }
   return absl::OkStatus();
 }

@@ -32,8 +32,8 @@ enum class StartAction : uint8_t {
   // Another decision follows these.
   kDropHalfFounded,
   kRepairVersion,
-  kTakeOver,
-  kLock,  // also creates the directory
+  kTakeOver,  // converts etcd's data with --take-over-etcd-data, and refuses without
+  kLock,      // also creates the directory
   kDropNote,
   kAskPeers,
   kWait,  // and ask the peers again
@@ -42,12 +42,12 @@ enum class StartAction : uint8_t {
   // These end the run without a server.
   kRefuse,
   kResumeRepair,
-  kReportLostLog,
+  kReportLostLog,  // a repair follows
   // These make a new WAL.
   kFindPlace,      // joining::NextStep decides by the peers and the archive
   kStartAsListed,  // `new` or `existing`, as in etcd
   // These use the WAL that is there.
-  kRestart,
+  kRestart,  // refused if the files are a copy of another member's
   kForce,
   kApplyForcedLog,  // force, apply the WAL without serving anybody, and start again
   kBumpRevision,    // and go on as kForce
@@ -60,8 +60,9 @@ struct StartStep {
 
 StartStep DecideStart(const Config& config, const StartFacts& facts);
 
-// For a member that is alone in its cluster, which lists it at `own_urls`. An error: its listed
-// peers form another cluster that lists it, so its data is left over.
+// For the only voter of a cluster, which lists it at `own_urls`. An error: its data is left over.
+// Its listed peers form another cluster that lists it. For data with other peer URLs than the
+// flags, any cluster of two listed peers is enough, and so is a request to restore.
 absl::Status CheckNotLeftOver(const Config& config, const std::vector<std::string>& own_urls,
                               const Survey& peers);
 

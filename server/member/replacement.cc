@@ -94,12 +94,12 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     if (!membership::IsJoinProof(request_.proof, rules->key, SignedText(request_))) {
       return absl::PermissionDeniedError("it has another --initial-cluster-token or join secret");
     }
-    if (!HasOnlyTlsUrls(*request_.joiner) &&
+    // During a move to TLS, a listed plain member may still replace itself.
+    if (!HasOnlyTlsUrls(*request_.joiner) && !HadPlace(*request_.joiner) &&
         std::ranges::any_of(cluster_.members(), HasOnlyTlsUrls)) {
       return absl::FailedPreconditionError(
           "the cluster has peer TLS, and the new member has a peer URL without it. Use https://, "
-          "or "
-          "add the member with `etcdctl member add`");
+          "or add the member with `etcdctl member add`");
     }
     if (rules->has_secret || rules->verifies_certificates) return absl::OkStatus();
     if (!rules->has_tls && !server_.auth().enabled()) return absl::OkStatus();
@@ -210,6 +210,18 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
                      absl::StrCat("this process is not reached at ", at, ", the address of ", name,
                                   ". If it runs on a copy of that member's directory, stop it")));
                });
+  }
+
+  // Whether a member or a vacancy has exactly its peer URLs.
+  bool HadPlace(const membership::Member& joiner) const {
+    const auto is_same = [&](const membership::Member& one) {
+      return std::ranges::is_permutation(one.peer_urls, joiner.peer_urls);
+    };
+    return std::ranges::any_of(cluster_.members(), is_same) ||
+           std::ranges::any_of(cluster_.removed_ids(), [&](uint64_t id) {
+             const membership::Member* const vacancy = members_.Vacancy(id);
+             return vacancy != nullptr && is_same(*vacancy);
+           });
   }
 
   // --max-learners limits growth. A replacement adds no member, so other learners do not delay it.

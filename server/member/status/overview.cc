@@ -183,6 +183,9 @@ void Overview::Collect(const v1::OverviewRequest& request, Answered done) {
     listed->set_id(member.id);
     listed->set_name(member.name);
     listed->set_is_learner(member.is_learner);
+    if (server_->is_learner()) {
+      for (const std::string& url : member.client_urls) listed->add_client_urls(url);
+    }
     if (member.id != server_->identity().member_id && network_->peers != nullptr) {
       AskPeer(listed, question);
     }

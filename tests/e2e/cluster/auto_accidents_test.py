@@ -85,6 +85,18 @@ class LeftoverTest(AccidentCase):
         os.rename(folder + ".away", folder)
         self.assert_whole(members)
 
+    def test_a_lost_volume_does_not_bring_back_the_cluster_beneath_it(self):
+        members = self.found(self.planned(2))
+        kill(*members)
+        for m in members:
+            os.rename(m.data_dir, m.data_dir + ".beneath")
+        kill(*self.found(members))
+        launch(*members)
+        self.await_ready(m)
+        os.rename(m.data_dir, m.data_dir + ".volume")
+        os.rename(m.data_dir + ".beneath", m.data_dir)
+        self.assertEqual(m.wait(), 78)
+
     def test_volumes_come_late(self):
         _, *late = members = self.found(self.planned(3))
         ids = self.assert_whole(members)
@@ -189,6 +201,13 @@ class MembersTest(AccidentCase):
         self.found([first])
         self.assert_waits(m.launch(), "a peer URL without it")
         self.assert_whole([first])
+
+    def test_resize_finds_a_voter_through_a_learner(self):
+        voter, = self.found(self.planned(1))
+        learner, _ = self.newcomers(2)  # it stays one while the third member is away
+        learner.start()
+        done = self.resize([learner], [voter, learner], "--timeout=30s")
+        self.assertEqual(done.returncode, 0, done)
 
     def test_resize_moves_a_cluster_through_a_member_that_leaves(self):
         kept, *leaving = old = self.found(self.planned(3))

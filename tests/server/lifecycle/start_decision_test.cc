@@ -141,6 +141,24 @@ TEST_F(StartDecisionTest, AClusterThatDoesNotListTheMemberDoesNotStopIt) {
   EXPECT_EQ(Next(), kRestart);
 }
 
+TEST_F(StartDecisionTest, AnAddedMachineThatRanAloneWaitsEvenWithALearner) {
+  SetAlone(true);
+  dir_.members.others.resize(1);
+  dir_.members.own_urls = {"http://localhost:2380"};
+  Answers(0, Kind::kOtherCluster).members.pop_back();
+  EXPECT_EQ(Next(), kRestart);
+  Answers(1, Kind::kOtherCluster).members.pop_back();
+  EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(StartDecisionTest, ARequestToRestoreStopsOnlyDataFromOtherSettings) {
+  SetAlone(true);
+  config_.backup.restores_if_empty = true;
+  EXPECT_EQ(Next(), kRestart);
+  dir_.members.own_urls = {"http://localhost:2380"};
+  EXPECT_EQ(Next(), kWait);
+}
+
 TEST_F(StartDecisionTest, ForcingWaitsBrieflyForSilentPeers) {
   config_.force_new_cluster = true;
   EXPECT_EQ(Next(), kWait);

@@ -65,6 +65,7 @@ class StartDecisionTest : public ::testing::Test {
     const int applied = take(3);
     facts_.has_applied = applied == 2 ? std::nullopt : std::optional(applied == 1);
     const int peers = take(5);
+    if (std::exchange(peers_, peers) == peers) return number == 0;
     facts_.peers.reset();
     if (peers < 4) {
       facts_.peers = PeersToSurvey(config_, {});
@@ -111,6 +112,7 @@ class StartDecisionTest : public ::testing::Test {
     return repeats ? "it repeats a step" : "";
   }
 
+  int peers_ = -1;  // of the last combination
   Config config_;
   StartFacts facts_;
   DirectoryState& dir_ = facts_.directory;

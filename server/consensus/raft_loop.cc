@@ -179,7 +179,7 @@ void RaftLoop::HandleReady() {
   const absl::Status& read = storage_->read_error();
   // No image replaces entries that are not committed: a leader would send images for ever.
   if (!read.ok() && ready_.failure.ok() && storage_->FirstIndex() > node_->committed() + 1) {
-    ready_.failure = absl::DataLossError(read.message());
+    ready_.failure = absl::IsDataLoss(read) ? read : absl::DataLossError(read.message());
   }
   if (!ready_.failure.ok()) {
     // Raft takes entries that it cannot read for lost. A lack of descriptors loses nothing.

@@ -18,6 +18,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/lifetime.h"
 #include "server/net/timer_queue.h"
 
@@ -167,14 +168,14 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
       const SocketAddress& address = found_.addresses[next_];
       fd_ = ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
       if (fd_ < 0) {
-        if (error_.empty()) Note(address, "socket", ErrnoText(errno));
+        if (error_.empty()) Note(address, "socket", errno);
         continue;
       }
       const int one = 1;
       ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
       ::setsockopt(fd_, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
       if (!BindToSource(address)) {
-        Note(address, "bind", ErrnoText(errno));
+        Note(address, "bind", errno);
         CloseSocket();
         continue;
       }
@@ -187,10 +188,10 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
         return;
       }
       // An address family that this host cannot use must not hide the error of one that it can.
-      if (error_.empty() || errno == ECONNREFUSED) Note(address, "connect", ErrnoText(errno));
+      if (error_.empty() || errno == ECONNREFUSED) Note(address, "connect", errno);
       CloseSocket();
     }
-    Tell(absl::UnavailableError(error_));
+    Tell(base::WithErrno(errno_, absl::UnavailableError(error_)));
   }
 
   bool BindToSource(const SocketAddress& target) const {
@@ -207,7 +208,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
     socklen_t size = sizeof error;
     if (::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
     if (error == 0) return Finish();
-    Note(found_.addresses[next_], "connect", ErrnoText(error));
+    Note(found_.addresses[next_], "connect", error);
     CloseSocket();
     ++next_;
     TryNext();
@@ -218,15 +219,16 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
       return Tell(absl::UnavailableError(
           absl::StrCat("dial tcp: lookup ", target_.host, ": i/o timeout")));
     }
-    Note(found_.addresses[next_], "", "i/o timeout");
+    Note(found_.addresses[next_], "", ETIMEDOUT);
     CloseSocket();
     ++next_;
     TryNext();
   }
 
-  void Note(const SocketAddress& address, std::string_view call, std::string_view text) {
+  void Note(const SocketAddress& address, std::string_view call, int error) {
+    errno_ = error;
     error_ = absl::StrCat("dial ", AddressText(address), ": ", std::string(call),
-                          call.empty() ? "" : ": ", std::string(text));
+                          call.empty() ? "i/o timeout" : ": " + ErrnoText(error));
   }
 
   void CloseSocket() {
@@ -260,12 +262,13 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
   int fd_ = -1;
   bool watched_ = false;
   std::string error_;  // of the last address
+  int errno_ = 0;      // likewise
   Timer timer_;
   base::Lifetime lifetime_;
 };
 
 bool IsRefusal(const absl::Status& status) {
-  return absl::EndsWith(status.message(), absl::StrCat("connect: ", ErrnoText(ECONNREFUSED)));
+  return base::HasErrno(status, ECONNREFUSED);
 }
 
 Dialer::Dialer(Options options)

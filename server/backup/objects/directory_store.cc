@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
-#include <system_error>
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
@@ -12,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "server/backup/objects/messages.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -209,10 +209,7 @@ class DirectoryStore final : public ObjectStore {
   // Some network shares cannot sync a directory. Their server decides when a name is durable.
   absl::Status SyncFolder(const std::string& path) {
     absl::Status status = fs_->SyncDir(path);
-    // The file system gives these no code of their own, only the system's text.
-    const auto is_cause = [&status](int error) {
-      return absl::EndsWith(status.message(), ": " + std::system_category().message(error));
-    };
+    const auto is_cause = [&status](int error) { return base::HasErrno(status, error); };
     if (status.ok() || !std::ranges::any_of(kCannotSyncErrors, is_cause)) return status;
     if (!warned_of_sync_.exchange(true)) {
       ETCDD_LOG(kWarn,

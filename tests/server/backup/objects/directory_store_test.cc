@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <cerrno>
+
+#include "server/base/disk/error_number.h"
 #include "tests/server/backup/objects/matchers.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fault_file_system.h"
@@ -108,11 +111,11 @@ TEST_F(DirectoryStoreTest, ReadsACopyWithoutTheMarkAndDoesNotChangeIt) {
 }
 
 TEST_F(DirectoryStoreTest, WorksWhereFoldersCannotBeSyncedButNotWhereASyncFails) {
-  for (const char* cause : {"Invalid argument", "Operation not supported"}) {
+  for (const int cause : {EINVAL, ENOTSUP}) {
     fs_ = std::make_shared<testing::FaultFileSystem>();
     fs_->Inject({.op = FileOp::kSyncDir,
                  .for_ever = true,
-                 .error = absl::InternalError(std::string("fsync /mnt: ") + cause)});
+                 .error = base::WithErrno(cause, absl::InternalError("fsync /mnt"))});
     const auto store = Open();
     EXPECT_THAT(store->Check(Access::kWrite), Succeeds());
     EXPECT_THAT(store->Put("a/b", "1"), Succeeds());
@@ -123,7 +126,7 @@ TEST_F(DirectoryStoreTest, WorksWhereFoldersCannotBeSyncedButNotWhereASyncFails)
   EXPECT_THAT(Open()->Put("a/b", "1"), FailsWith(StatusCode::kUnavailable, "Input/output error"));
 }
 
-// The real file system's text for EINVAL, which the store relies on. /proc cannot be synced.
+// The real file system's EINVAL, which the store relies on. /proc cannot be synced.
 TEST_F(DirectoryStoreTest, KnowsTheErrorOfARealFolderThatCannotBeSynced) {
   const absl::Status real = base::NewPosixFileSystem()->SyncDir("/proc");
   ASSERT_FALSE(real.ok());

@@ -236,7 +236,7 @@ class FaultsTest(DoctorCase):
 
     def test_a_database_near_its_quota(self):
         m, client = self.one(*SMALL_QUOTA)
-        while client.status().dbSize < 13.5 * len(MEGABYTE):
+        while client.status().dbSizeInUse < 13.5 * len(MEGABYTE):
             client.put(random.randbytes(8), MEGABYTE[:50_000])
         self.names_first("database_almost_full", "Delete keys and compact", m)
         self.clear(client)

@@ -15,6 +15,9 @@ namespace {
 // So many small blob files are joined to larger ones, however little of them is garbage.
 constexpr size_t kBlobFilesMax = 256;
 constexpr uint64_t kSmallBlobFileBytes = 1 << 20;
+// Likewise so many small tables in a row.
+constexpr size_t kSmallTablesMax = 16;
+constexpr uint64_t kSmallTableBytes = 1 << 20;
 // Garbage up to this part of the live data is too expensive to remove, also near a limit.
 constexpr uint64_t kLeftParts = 20;
 // One step copies at most so many bytes out of blob files, or one file.
@@ -35,6 +38,7 @@ uint64_t Wanted(const rocksdb::BlobMetaData& file) {
 struct TableRange {
   std::string first;
   std::string last;
+  size_t tables = 0;
 };
 
 // The key ranges of the chosen tables. Neighbours in a level share one range.
@@ -46,7 +50,10 @@ std::vector<TableRange> RangesOf(const rocksdb::ColumnFamilyMetaData& family,
     for (const rocksdb::SstFileMetaData& table : level.files) {
       const bool is_chosen = chosen(table);
       if (is_chosen && !follows) ranges.push_back({table.smallestkey, {}});
-      if (is_chosen) ranges.back().last = table.largestkey;
+      if (is_chosen) {
+        ranges.back().last = table.largestkey;
+        ++ranges.back().tables;
+      }
       follows = is_chosen && level.level > 0;
     }
   }
@@ -80,7 +87,16 @@ class GarbageRemover {
              !clean.contains(table.relative_filename);
     };
     if (cleanup_.unseen_up_to == 0) return status;
-    return Compact(family, rewrite_, RangesOf(files, has_garbage));
+    status = Compact(family, rewrite_, RangesOf(files, has_garbage));
+    return status.ok() ? JoinSmallTables(family) : status;
+  }
+
+  // Each cleanup can leave a small table that nothing ever overlaps.
+  rocksdb::Status JoinSmallTables(rocksdb::ColumnFamilyHandle* family) {
+    std::vector<TableRange> small =
+        RangesOf(FilesOf(family), [](const auto& table) { return table.size < kSmallTableBytes; });
+    std::erase_if(small, [](const TableRange& range) { return range.tables < kSmallTablesMax; });
+    return Compact(family, rewrite_, small);
   }
 
   rocksdb::Status EmptyBlobFiles() {

@@ -268,11 +268,12 @@ void Store::SetResidentBytesMax(uint64_t bytes) { state_->resident_bytes_max_.st
 
 uint64_t Store::records() const { return state_->inventory_.records; }
 
-void Store::TrimIndex(Batch* batch) {
+void Store::TrimIndex(Batch* batch, bool may_rewrite) {
   StoreState& s = *state_;
   ETCDD_CHECK(settled());
   // A new base would have the names of the present one, so that has to go first.
-  if (s.journal_.HasBaseAt(s.latest_) && IsIndexBloated(s, stats().key_bytes)) s.journal_.Drop();
+  const bool is_stuck = s.journal_.HasBaseAt(s.latest_) || (!may_rewrite && s.journal_.complete());
+  if (is_stuck && IsIndexBloated(s, stats().key_bytes)) s.journal_.Drop();
   s.journal_.DeleteStale(SIZE_MAX, batch);
 }
 

@@ -201,7 +201,8 @@ class Store {
   std::unique_ptr<IndexWriter> NewIndexWriter();
   // Deletes the stored index's records that have no use. Call it before NewIndexWriter, and write
   // the batch at once. Requires: settled, and no IndexWriter exists.
-  void TrimIndex(Batch* batch);
+  // Unless `may_rewrite`, an index that is mostly outdated goes as a whole.
+  void TrimIndex(Batch* batch, bool may_rewrite = true);
   // Of the key bucket. Those that a compaction removes count until it is finished.
   uint64_t records() const;
 

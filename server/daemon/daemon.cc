@@ -230,6 +230,7 @@ class Daemon {
     parts.clients = &memory_.clients();
     parts.process_bytes = [this] { return AnonymousBytes(*fs_); };
     parts.disk_free_bytes = [this] { return wal_space_.free_bytes(); };
+    parts.database_free_bytes = [this] { return data_space_.free_bytes(); };
     parts.on_fatal = [this](const absl::Status& status) {
       failure_ = status;
       loop_.Stop();

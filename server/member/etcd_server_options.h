@@ -121,6 +121,8 @@ struct EtcdServerParts {
   std::function<absl::Status(const membership::PeerIdentity&)> save_identity;
   // Of the disk with the WAL; null: there is always room. Called on any thread; must not block.
   std::function<uint64_t()> disk_free_bytes;
+  // The same for the disk of the database.
+  std::function<uint64_t()> database_free_bytes = nullptr;
   // Memory of the process that cannot be taken away; null: it is not known.
   std::function<uint64_t()> process_bytes;
   // This member cannot go on. Called at most once, on the strand.

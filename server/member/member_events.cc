@@ -126,7 +126,9 @@ uint64_t MemberEvents::RoomForResults() const {
   return std::min(own_.read_admission->Room(nullptr), own_.budget.replies_bytes_max);
 }
 
-bool MemberEvents::AwaitsCompaction() const { return own_.compactions->holds_up_backlog(); }
+bool MemberEvents::AwaitsCompaction() const {
+  return own_.compactions->holds_up_backlog() && own_.raft->IsBacklog(member_.applied_index() + 1);
+}
 
 SnapshotPoint MemberEvents::PresentState() const {
   snap::Membership document;
@@ -158,7 +160,8 @@ void MemberEvents::MakeCompactionRunner() {
                               [this](const absl::Status& status) { member_.Fail(status); },
                               [this](mvcc::Batch* batch) {
                                 PutAppliedRevision(member_.applied_index(), member_.store(), batch);
-                              }},
+                              },
+                              own_.host.database_free_bytes},
       own_.options.compaction_pause_max, own_.options.compaction_pause);
 }
 

@@ -14,7 +14,8 @@ void CompactionRunner::Kick() {
   if (index_ == nullptr) {
     index_ = std::make_unique<IndexRunner>(
         IndexRunner::Parts{parts_.strand, parts_.background, parts_.clock, parts_.store,
-                           parts_.backend, parts_.on_fatal, [this] { Kick(); }});
+                           parts_.backend, parts_.on_fatal, [this] { Kick(); },
+                           parts_.database_free_bytes});
     index_->Start();
   }
   if (compaction_ != nullptr) return;

@@ -43,6 +43,7 @@ class CompactionRunner {
     std::function<void(const absl::Status&)> on_fatal;
     // The batch that ends a compaction says what is left (applied_revision.h).
     std::function<void(mvcc::Batch*)> put_progress;
+    std::function<uint64_t()> database_free_bytes = nullptr;  // of its disk; null: unlimited
   };
   // `pause` above 0: before each step that removes records.
   CompactionRunner(Parts parts, absl::Duration pause_max, absl::Duration pause)

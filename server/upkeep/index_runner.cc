@@ -51,9 +51,9 @@ void IndexRunner::WhenWritten(base::Task done) {
   waiting_.push_back(std::move(done));
 }
 
-absl::Status IndexRunner::Trim() {
+absl::Status IndexRunner::Trim(bool may_rewrite) {
   const std::unique_ptr<mvcc::Batch> batch = parts_.backend->NewBatch();
-  parts_.store->TrimIndex(batch.get());
+  parts_.store->TrimIndex(batch.get(), may_rewrite);
   if (batch->count() == 0) return absl::OkStatus();
   ETCDD_RETURN_IF_ERROR(parts_.backend->Write(*batch));
   parts_.backend->CompactIndexHint();
@@ -64,11 +64,15 @@ void IndexRunner::Check() {
   awaits_batch_ = !parts_.store->settled();
   if (awaits_batch_) return;
   if (parts_.backend->HasRoom()) {
-    if (const absl::Status trimmed = Trim(); !trimmed.ok()) {
+    // A flush that fills the disk stops the member. Without an index, only the next start is
+    // slower.
+    const bool fits = !parts_.database_free_bytes ||
+                      parts_.database_free_bytes() / 2 > parts_.store->stats().key_bytes;
+    if (const absl::Status trimmed = Trim(fits); !trimmed.ok()) {
       // The caller still uses this runner, which `on_fatal` destroys.
       return parts_.strand->Post(lifetime_.Guard([this, trimmed] { parts_.on_fatal(trimmed); }));
     }
-    writer_ = parts_.store->NewIndexWriter();
+    if (fits) writer_ = parts_.store->NewIndexWriter();
   }
   if (writer_ != nullptr) {
     began_ = parts_.clock->Monotonic();

@@ -35,6 +35,7 @@ class IndexRunner {
     std::function<void(const absl::Status&)> on_fatal;
     // The index is written: a compaction that had to wait for it may begin.
     std::function<void()> on_written;
+    std::function<uint64_t()> database_free_bytes = nullptr;  // of its disk; null: unlimited
   };
   explicit IndexRunner(Parts parts) : parts_(std::move(parts)) {}
   ~IndexRunner() { Stop(); }
@@ -52,7 +53,7 @@ class IndexRunner {
 
  private:
   void Check();
-  absl::Status Trim();
+  absl::Status Trim(bool may_rewrite);
   void RunStep(absl::Duration pause);
   void OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Duration took);
   void Finish();

@@ -8,7 +8,9 @@
 import argparse
 import contextlib
 import functools
+import os
 import random
+import shutil
 import statistics
 import sys
 import time
@@ -95,6 +97,33 @@ class AgeingTest(AgeingCase):
                 self.defragment(self.oldest)
             self.assertLess(self.kv.status().dbSize, 0.8 * before)
             self.doCleanups()
+
+    def test_a_new_index_waits_for_room(self):
+        self.begin(Load(2000, 16, share=0.3), 200 * MIB, 1024 * MIB, size=1)
+        self.oldest.args += ["--memory-limit-bytes", str(512 * MIB)]
+        self.oldest.kill()
+        wal = shutil.move(self.oldest.wal_dir(), self.oldest.scratch)
+        os.symlink(wal, self.oldest.wal_dir())  # only the database is short of space
+        self.defragment(self.oldest.start())
+        hot = [(b"h" * 2000 + b"%d" % number, b"v") for number in range(128)]
+        with self.disk_with(self.oldest, 40 * MIB):
+            self.report_where(lambda report: "disk_almost_full" in str(report), self.oldest)
+            for _ in range(40):
+                self.write(hot * 8)
+                self.compact()
+            self.restart(self.oldest)
+        self.check()
+
+    def test_small_tables_do_not_add_up(self):
+        self.begin(Load(20, 16, share=0), 32 * MIB, 256 * MIB, size=1)
+        for number in range(50):
+            for key in b"lasting%d" % number, b"brief":
+                self.kv.put(key, b"v")
+            self.kv.delete(b"brief")
+            self.kv.put(b"last%d" % number, b"v")
+            self.compact()
+            self.defragment(self.oldest)
+        self.assertLess(sum(path.suffix == ".sst" for path in database_files(self.oldest)), 40)
 
     def test_kept_wal_files_go_when_the_disk_fills(self):
         def kept_bytes():

@@ -20,6 +20,8 @@ DiskSpace::DiskSpace(base::Strand* loop, std::string path)
       reading_([bytes = free_bytes_, path = std::move(path)] { *bytes = DiskFreeBytes(path); }) {}
 
 void DiskSpace::Start() {
+  // The first call comes before the loop runs, and the start needs the figure.
+  if (timer_ == 0) *free_bytes_ = DiskFreeBytes(path_);
   reading_.Start();
   timer_ = loop_->PostAfter(kDiskSpaceInterval, [this] { Start(); });
 }

@@ -103,10 +103,12 @@ class AgeingCase(DoctorCase):
                 txn, size = pb.TxnRequest(), 0
         self.patiently(self.kv.Txn, txn, timeout=60)
 
-    def delete(self, prefix):
+    def delete(self, prefix, compacts=False):
         """In portions, which fit a member's memory."""
         for end in [*(prefix + bytes([n]) for n in range(16, 256, 16)), api.prefix_end(prefix)]:
             self.patiently(self.kv.delete, prefix, range_end=end)
+            if compacts:
+                self.compact()
 
     def compact(self):
         def to_newest():
@@ -151,8 +153,7 @@ class AgeingCase(DoctorCase):
         self.assert_code(grpc.StatusCode.RESOURCE_EXHAUSTED, "space exceeded", self.write, pairs)
         count = self.kv.get(b"/wild/", range_end=b"/wild0", count_only=True).count
         stored = count * (key_bytes + value_bytes + 64) + len(self.keys) * self.pair_bytes
-        self.delete(b"/wild/")
-        self.compact()
+        self.delete(b"/wild/", compacts=True)
         self.until("a put", lambda: self.kv.put(b"tick", b""))
         self.assertGreater(stored, self.quota - MIB, "refused before the quota was full")
 

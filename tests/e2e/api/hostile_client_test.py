@@ -83,6 +83,7 @@ class HostileClientTest(MemberTest):
         rng = random.Random(seed)
         sound = put_session(b"session", b"v" * 50)
         self.send(sound)
+        self.c.put(b"later", b"")  # the session has not waited for its own put
         self.assertEqual(self.c.value(b"session"), b"v" * 50)
         for count in range(1500):
             data = bytearray(sound)

@@ -104,9 +104,9 @@ class TlsStream final : public ByteStream {
   size_t input_bytes_ = 0;
   bool more_input_ = false;  // the last Read may have left some
   bool ready_ = false;
-  bool refused_ = false;            // the handshake has failed
+  bool refused_ = false;             // the handshake has failed
   bool close_after_output_ = false;  // ShutdownWrite waits for what the kernel did not take
-  IoResult end_ = IoResult::kOk;    // kClosed or kFailed: what Read tells from now on
+  IoResult end_ = IoResult::kOk;     // kClosed or kFailed: what Read tells from now on
   std::string common_name_;
   std::string error_;
   absl::AnyInvocable<void()> on_progress_;
@@ -150,9 +150,12 @@ void TlsStream::Begin(std::shared_ptr<const TlsState> state) {
 IoResult TlsStream::After(int outcome) {
   switch (SSL_get_error(ssl_.get(), outcome)) {
     case SSL_ERROR_WANT_READ:
-    case SSL_ERROR_WANT_WRITE: return IoResult::kWouldBlock;
-    case SSL_ERROR_ZERO_RETURN: return IoResult::kClosed;
-    default: return IoResult::kFailed;
+    case SSL_ERROR_WANT_WRITE:
+      return IoResult::kWouldBlock;
+    case SSL_ERROR_ZERO_RETURN:
+      return IoResult::kClosed;
+    default:
+      return IoResult::kFailed;
   }
 }
 
@@ -167,7 +170,8 @@ IoResult TlsStream::Handshake() {
   const std::string why =
       result == IoResult::kFailed || result == IoResult::kClosed
           ? (socket_.broken() != 0 ? std::string(std::strerror(socket_.broken()))
-                                   : socket_.ended() ? "EOF" : HandshakeErrorText(facts_.refusal))
+             : socket_.ended()     ? "EOF"
+                                   : HandshakeErrorText(facts_.refusal))
           : std::string();
   const IoResult sent = SendOutput();  // our part of the handshake, or the alert
   if (!why.empty()) {
@@ -304,6 +308,12 @@ void TlsStream::CountControlMessage(int sending, int, int type, const void*, siz
 
 IoResult TlsStream::AfterRecord(int outcome) {
   const IoResult result = After(outcome);
+  // As in Go, the input may end without close_notify, but only between two records.
+  if (result == IoResult::kClosed && socket_.ended() &&
+      (SSL_has_pending(ssl_.get()) != 0 || std::strcmp(SSL_rstate_string(ssl_.get()), "RB") == 0)) {
+    error_ = "tls: unexpected eof while reading";
+    return end_ = IoResult::kFailed;
+  }
   if (result != IoResult::kWouldBlock) end_ = result;
   if (result == IoResult::kFailed && socket_.broken() == 0) error_ = HandshakeErrorText({});
   return result;

@@ -459,12 +459,15 @@ TEST_F(TlsTest, TheEndOfOneSide) {
   EXPECT_EQ(std::string_view(buffer, count), "answer");
 }
 
-TEST_F(TlsTest, AConnectionCutWithoutGoodbyeIsNotAnEnd) {
+TEST_F(TlsTest, OnlyAClientMayEndWithoutGoodbye) {
   MakeContexts();
   TlsPair pair = Connect();
   ::shutdown(pair.client->fd(), SHUT_WR);
   pair.Run();
-  EXPECT_EQ(pair.server_end, IoResult::kFailed);
+  EXPECT_EQ(pair.server_end, IoResult::kClosed);
+  ::shutdown(pair.server->fd(), SHUT_WR);
+  pair.Run();
+  EXPECT_EQ(pair.client_end, IoResult::kFailed);
 }
 
 TEST_F(TlsTest, DamagedRecordsBreakTheConnection) {

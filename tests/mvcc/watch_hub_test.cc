@@ -203,7 +203,7 @@ TEST_F(WatchHubTest, HistoryThenLiveWithoutGapOrDuplicate) {  // WATCH-016, WATC
   Put("a", "8");
   WatchResponse response = client->Read();
   EXPECT_THAT(EventsOf(response), ElementsAre("PUT a=4@4", "PUT a=5@5", "PUT a=6@6"));
-  EXPECT_EQ(response.header().revision(), 7);  // the store's when sent
+  EXPECT_EQ(response.header().revision(), 6);  // the event of revision 7 is still to come
   EXPECT_THAT(EventsOf(client->Read()), ElementsAre("PUT a=7@7"));
   EXPECT_THAT(EventsOf(client->Read()), ElementsAre("PUT a=8@8"));
   EXPECT_EQ(client->waiting(), 0u);

@@ -472,9 +472,10 @@ absl::Status FaultFileSystem::Begin(FileOp op, std::string_view path, std::strin
       continue;
     }
     if (written_bytes != nullptr) *written_bytes = fault->written_bytes;
-    const absl::Status error =
+    absl::Status error =
         Fail(fault->error.code(), OpText(op), path,
              std::string_view(fault->error.message().data(), fault->error.message().size()));
+    fault->error.ForEachPayload([&](auto name, auto value) { error.SetPayload(name, value); });
     if (!fault->for_ever) faults_.erase(fault);
     return error;
   }

@@ -2,11 +2,11 @@
 """Every view of the console, in a real browser, against a cluster of three."""
 
 import gzip
-import unittest
 
 from selenium.webdriver.common.keys import Keys
 
 import logins
+import own_network
 from browser import Browser
 from console_case import ConsoleCase, console_url, field, kubernetes_object
 
@@ -393,4 +393,4 @@ class BrowserTest(ConsoleCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    own_network.main()  # Chromium fails its requests when another test adds a network interface

@@ -151,6 +151,9 @@ class PrefixQuotasTest : public ::testing::Test {
   void Restart() {
     member_.Crash();
     ASSERT_TRUE(member_.Start().ok());
+    // The replay waits for its compactions.
+    for (int i = 0; i < 100 && !member_.ready; ++i) member_.clock.AdvanceBy(mvcc::kRoomAwaited);
+    ASSERT_TRUE(member_.ready);
   }
 
   MemberFixture member_;

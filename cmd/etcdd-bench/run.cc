@@ -22,7 +22,7 @@ namespace etcdd::bench {
 namespace {
 
 constexpr uint64_t kStopCheckInterval_ns = 5'000'000;
-constexpr uint64_t kDrainTimeout_ns = 10 * kSecond;
+constexpr uint64_t kDrainTimeout_ns = 60 * kSecond;
 constexpr double kProbeAttempt_s = 1;
 constexpr int kProbeInterval_ms = 2;
 constexpr int64_t kSetupLeaseTtl_s = 3600;

@@ -91,7 +91,7 @@ class FillTest(GroupTest):
         subprocess.run([*bench, "load"], capture_output=True, check=True)
         self.filler.fill("keys")
         subprocess.run([*bench, "--connections", "500", "--outstanding", "500", "--value-size",
-                        "1000000", "--seconds", "5"], capture_output=True, check=True)
+                        "1000000", "--seconds", "5"], check=True)
         self.assert_serves()
 
     def test_watches(self):

@@ -194,8 +194,8 @@ class Machine:
             try:
                 if os.readlink(process / "ns/net") == self._network:
                     found[int(process.name)] = (process / "cmdline").read_text().split("\0")
-            except (FileNotFoundError, ProcessLookupError):
-                pass
+            except (FileNotFoundError, ProcessLookupError, PermissionError):
+                pass  # Linux answers EACCES for the link of a process that has just ended.
         return found
 
     def servers(self, text=""):

@@ -9,7 +9,6 @@ import unittest
 from manual import page
 
 WITHOUT_TEST = {
-    "docs/architecture.md": "its blocks are diagrams",
     "docs/helm.md": "it needs Kubernetes; tests/chart renders its values and takes its steps",
     "docs/performance.md": "its commands are benchmarks that take minutes",
     "docker/README.md": "compose_test takes the same steps, under names and ports of its own",

@@ -15,6 +15,8 @@ etcdd_library(NAME etcdd_rocks_backend
           rocks_part.h rocks_read_places.cc rocks_read_places.h rocks_reads.cc rocks_reads.h
           rocks_sealed_files.cc rocks_sealed_files.h rocks_status.h rocks_rescue.cc
           rocks_hints.cc rocks_hints.h rocks_space.cc rocks_space.h
+          rocks_garbage.cc rocks_garbage.h rocks_pace.cc rocks_pace.h
+          rocks_regions.cc rocks_regions.h
   HEADERS rocks_backend.h rocks_rescue.h
   DEPENDS etcdd_backend
   PRIVATE_DEPENDS etcdd_base absl::str_format absl::strings absl::synchronization

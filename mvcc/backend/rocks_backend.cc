@@ -152,13 +152,50 @@ class SmallBuckets : public rocksdb::EventListener {
   std::atomic<uint64_t> bytes_ = 0;
 };
 
+// Keeps the regions and the pace up with the files.
+class FileChanges : public rocksdb::EventListener {
+ public:
+  FileChanges(std::shared_ptr<RocksRegions> regions, RocksPace* pace)
+      : regions_(std::move(regions)), pace_(pace) {}
+
+  void Look(rocksdb::DB* db) {
+    const absl::MutexLock lock(&mu_);
+    std::vector<rocksdb::ColumnFamilyMetaData> families;
+    db->GetAllColumnFamilyMetaData(&families);
+    bool fills = false;
+    for (const rocksdb::ColumnFamilyMetaData& family : families) {
+      if (family.name == kKeyFamily) regions_->Update(family);
+      const rocksdb::LevelMetaData& level = family.levels.front();
+      fills = fills || level.size > kPacedLevel0BytesMax ||
+              level.files.size() > kKeyLevel0FilesMax / 2;
+    }
+    pace_->SetHaste(RocksPace::kLevel0Fills, fills);
+  }
+  RocksRegions* regions() const { return regions_.get(); }
+
+  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& /*job*/) override {
+    Look(db);
+  }
+  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override {
+    if (job.base_input_level == 0) Look(db);
+  }
+
+ private:
+  // One compaction takes all of level 0, and needs that much disk space.
+  static constexpr uint64_t kPacedLevel0BytesMax = 80 << 20;
+
+  absl::Mutex mu_;  // the newest result is stored last
+  const std::shared_ptr<RocksRegions> regions_;
+  RocksPace* const pace_;
+};
+
 class RocksBackend : public Backend {
  public:
   RocksBackend(std::unique_ptr<RocksDisk> disk, std::unique_ptr<rocksdb::DB> db, Families families,
                std::shared_ptr<rocksdb::WriteBufferManager> memtables,
                std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<Health> health,
                std::shared_ptr<RocksSpace> space, std::shared_ptr<SmallBuckets> small_buckets,
-               bool keeps_tables)
+               std::shared_ptr<FileChanges> file_changes, bool keeps_tables)
       : disk_(std::move(disk)),
         db_(std::move(db)),
         families_(families),
@@ -167,15 +204,18 @@ class RocksBackend : public Backend {
         health_(std::move(health)),
         space_(std::move(space)),
         small_buckets_(std::move(small_buckets)),
+        file_changes_(std::move(file_changes)),
         keeps_tables_(keeps_tables),
         hints_(std::make_unique<RocksHints>(db_.get(),
                                             std::bind_front(&RocksBackend::RunCompaction, this))) {
     small_buckets_->Measure(db_.get());
+    file_changes_->Look(db_.get());
     RefreshSize();
   }
 
   ~RocksBackend() override {
     stop_compaction_.store(true);
+    disk_->pace().SetHaste(RocksPace::kCloses, true);
     hints_.reset();
     const KeptTables kept(db_->GetEnv(), db_->GetName(), /*torn=*/false);
     // When broken or deleted, closing must not try to write once more.
@@ -202,22 +242,26 @@ class RocksBackend : public Backend {
       return health_->Fail(ToStatus("backend write failed", status));
     }
     const uint64_t bytes = batch.bytes() + batch.count() * kRecordOverheadBytes;
+    disk_->pace().OnWrite(bytes, disk_->Now());
     if (unmeasured_bytes_.fetch_add(bytes) + bytes >= kSizeRefreshBytes) {
       RefreshSize();
-      full_.store(IsFull());
+      RefreshRoom();
     }
     return absl::OkStatus();
   }
 
   // A broken backend has room: the next Write tells of the failure.
   bool HasRoom() override {
-    if (full_.load()) full_.store(IsFull());
+    if (full_.load()) RefreshRoom();
     return !full_.load() || !health_->Get().ok();
   }
   absl::Duration DiskWait() const override { return disk_->Wait(); }
 
   std::unique_ptr<Loader> NewLoader() override {
-    return NewRocksLoader(db_.get(), families_.other, families_.key, [this] { RefreshSize(); });
+    return NewRocksLoader(db_.get(), families_.other, families_.key, [this] {
+      file_changes_->Look(db_.get());
+      RefreshSize();
+    });
   }
 
   absl::StatusOr<std::string> Get(Bucket bucket, std::string_view key) const override {
@@ -240,8 +284,7 @@ class RocksBackend : public Backend {
 
   absl::Status Flush() override {
     ETCDD_RETURN_IF_ERROR(health_->Get());
-    const rocksdb::Status status =
-        db_->Flush(rocksdb::FlushOptions(), {families_.other, families_.key});
+    const rocksdb::Status status = FlushFamilies();
     if (!status.ok()) {
       return health_->Fail(ToStatus("backend flush failed", status));
     }
@@ -250,11 +293,15 @@ class RocksBackend : public Backend {
   }
 
   void CompactHint(std::string_view key_bucket_end, uint64_t size_goal_bytes) override {
-    space_->TryAgain();  // with more records deleted, a step writes less
-    if (!key_bucket_end.empty()) hints_->Add(key_bucket_end, size_goal_bytes);
+    if (key_bucket_end.empty()) return;
+    disk_->pace().OnHint();
+    hints_->Add(key_bucket_end, size_goal_bytes);
   }
   void CompactIndexHint() override { hints_->Add({}, UINT64_MAX); }
-  void WhenCompacted(Compacted done) override { hints_->WhenCompacted(std::move(done)); }
+  void WhenCompacted(Compacted done) override {
+    disk_->pace().SetHaste(RocksPace::kCallerWaits, true);  // also for a cleanup that is under way
+    hints_->WhenCompacted(std::move(done));
+  }
   bool AwaitsDiskSpace() const override { return cleanup_waits_.load() || space_->IsShort(); }
 
   uint64_t SizeBytes() const override {
@@ -295,9 +342,18 @@ class RocksBackend : public Backend {
     return total;
   }
 
-  bool IsFull() const {
-    return IsFull(families_.key, kKeyLevel0FilesMax) ||
-           IsFull(families_.other, kOtherLevel0FilesMax);
+  // One at a time: each adds a memtable to those that wait, and too many of them hold up writes.
+  rocksdb::Status FlushFamilies() {
+    const absl::MutexLock lock(&flush_mu_);
+    return db_->Flush(rocksdb::FlushOptions(), {families_.other, families_.key});
+  }
+
+  void RefreshRoom() {
+    const bool full =
+        IsFull(families_.key, kKeyLevel0FilesMax) || IsFull(families_.other, kOtherLevel0FilesMax);
+    full_.store(full);
+    disk_->pace().SetHaste(RocksPace::kMemtablesFill,
+                           full || memtables_->memory_usage() > memtables_->buffer_size() / 2);
   }
   bool IsFull(rocksdb::ColumnFamilyHandle* family, int level0_files_max) const {
     uint64_t memtables = 0;
@@ -328,8 +384,16 @@ class RocksBackend : public Backend {
   absl::Status RunCompaction(const Cleanup& cleanup) {
     ETCDD_RETURN_IF_ERROR(health_->Get());
     if (stop_compaction_.load()) return absl::CancelledError("the database is closed");
+    RocksPace& pace = disk_->pace();
+    pace.SetHaste(RocksPace::kCallerWaits, cleanup.thorough);
+    if (cleanup.thorough) space_->TryAgain();
+    const auto flush = [this] { return FlushFamilies(); };
     const rocksdb::Status status =
-        RemoveGarbage(db_.get(), families_, *space_, cleanup, &stop_compaction_);
+        RemoveGarbage({db_.get(), families_, space_.get(), file_changes_->regions(), &pace, flush,
+                       &stop_compaction_},
+                      cleanup);
+    pace.SetHaste(RocksPace::kCallerWaits, false);
+    pace.OnHintsDone();
     RefreshSize();
     high_water_bytes_.store(measured_bytes_.load());
     absl::Status result = ToStatus("cannot remove the database's garbage", status);
@@ -355,7 +419,9 @@ class RocksBackend : public Backend {
   const std::shared_ptr<Health> health_;
   const std::shared_ptr<RocksSpace> space_;
   const std::shared_ptr<SmallBuckets> small_buckets_;
+  const std::shared_ptr<FileChanges> file_changes_;
   std::atomic<bool> keeps_tables_;
+  absl::Mutex flush_mu_;
 
   // What RocksDB said when last asked, what was written since, and the largest sum seen since the
   // last ordered compaction. All three leave out the files of the index.
@@ -395,7 +461,9 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   rocksdb::DBOptions db_options = MakeDbOptions(memory, health);
   auto space = std::make_shared<RocksSpace>(files, directory, db_options.write_buffer_manager);
   auto small_buckets = std::make_shared<SmallBuckets>();
-  db_options.listeners.insert(db_options.listeners.end(), {space, small_buckets});
+  auto regions = std::make_shared<RocksRegions>();
+  auto file_changes = std::make_shared<FileChanges>(regions, &disk->pace());
+  db_options.listeners.insert(db_options.listeners.end(), {space, small_buckets, file_changes});
   db_options.env = env;
   db_options.create_if_missing = !exists;
   bool torn = false;
@@ -403,7 +471,8 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
     ETCDD_ASSIGN_OR_RETURN(torn, IsManifestTorn(env, directory));
     ETCDD_RETURN_IF_ERROR(CheckFamilies(db_options, directory));
   }
-  const FamilyOptions family_options = MakeFamilyOptions(memory);
+  FamilyOptions family_options = MakeFamilyOptions(memory);
+  family_options.key.sst_partitioner_factory = regions;
 
   rocksdb::DB* db = nullptr;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
@@ -424,7 +493,7 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   auto backend = std::make_unique<RocksBackend>(
       std::move(disk), std::unique_ptr<rocksdb::DB>(db), families, db_options.write_buffer_manager,
       family_options.cache, std::move(health), std::move(space), std::move(small_buckets),
-      keeps_tables);
+      std::move(file_changes), keeps_tables);
   ETCDD_RETURN_IF_ERROR(CheckBlobFiles(db, families));
   ETCDD_RETURN_IF_ERROR(CheckFormat(db, families, directory));
   if (!exists) ETCDD_RETURN_IF_ERROR(SyncParent(env, directory));

@@ -1,10 +1,15 @@
 #include "mvcc/backend/rocks_compaction.h"
 
 #include <algorithm>
+#include <map>
+#include <memory>
+#include <optional>
 #include <set>
 #include <string_view>
+#include <utility>
+#include <vector>
 
-#include "absl/functional/function_ref.h"
+#include "mvcc/backend/rocks_garbage.h"
 #include "rocksdb/options.h"
 #include "rocksdb/table_properties.h"
 #include "rocksdb/write_batch.h"
@@ -12,13 +17,14 @@
 namespace etcdd::mvcc {
 namespace {
 
-// So many small blob files are joined to larger ones, however little of them is garbage.
-constexpr size_t kBlobFilesMax = 256;
-constexpr uint64_t kSmallBlobFileBytes = 1 << 20;
-// Likewise so many small tables in a row.
+// With less spare disk space, garbage goes whatever that costs.
+constexpr uint64_t kRoomyDiskBytes = 128 << 20;
+// A size above the goal is taken this part below it, so that the next hints have less to do.
+constexpr uint64_t kBelowGoalParts = 8;
+// So many small tables in a row of the other family are joined.
 constexpr size_t kSmallTablesMax = 16;
 constexpr uint64_t kSmallTableBytes = 1 << 20;
-// Garbage up to this part of the live data is too expensive to remove, also near a limit.
+// Blob garbage up to this part of the live data is too expensive to remove, also near a limit.
 constexpr uint64_t kLeftParts = 20;
 // One step copies at most so many bytes out of blob files, or one file.
 constexpr uint64_t kBlobStepBytesMax = 64 << 20;
@@ -31,8 +37,15 @@ constexpr char kBucketsEnd[] = {kBucketIdEnd, '\0'};
 // No name of a revision ends so.
 constexpr std::string_view kNoRevision("\0no revision", 12);
 
-uint64_t Wanted(const rocksdb::BlobMetaData& file) {
-  return file.total_blob_bytes - std::min(file.total_blob_bytes, file.garbage_blob_bytes);
+uint64_t BlobGarbageBytes(const rocksdb::ColumnFamilyMetaData& family) {
+  uint64_t bytes = 0;
+  for (const rocksdb::BlobMetaData& file : family.blob_files) bytes += file.garbage_blob_bytes;
+  return bytes;
+}
+
+// Includes the records whose deletions have not reached them.
+uint64_t BytesInUse(const rocksdb::ColumnFamilyMetaData& family) {
+  return family.size + family.blob_file_size - BlobGarbageBytes(family);
 }
 
 struct TableRange {
@@ -60,171 +73,258 @@ std::vector<TableRange> RangesOf(const rocksdb::ColumnFamilyMetaData& family,
   return ranges;
 }
 
+// Empties the blob files from `first_file` to `last_file` of one run.
+struct BlobStep {
+  uint64_t first_file = 0;
+  uint64_t last_file = 0;
+  uint64_t written_bytes = 0;
+  double yield = 0;  // together with the run's later steps
+};
+
+// The step with the best yield. `must` is as for BlobFilesToEmpty.
+std::optional<BlobStep> BestBlobStep(const std::map<uint64_t, BlobRun>& runs, bool must,
+                                     uint64_t bytes_max) {
+  std::optional<BlobStep> best;
+  for (const auto& [number, run] : runs) {
+    CleanupStep all;
+    for (const rocksdb::SstFileMetaData* table : run.tables) all.written_bytes += table->size;
+    const uint64_t table_bytes = all.written_bytes;
+    const size_t count = BlobFilesToEmpty(run.files, table_bytes, must);
+    BlobStep step{.first_file = number};
+    for (size_t i = 0; i < count; ++i) {
+      all.written_bytes += WantedBytes(run.files[i]);
+      all.freed_bytes += run.files[i].garbage_blob_bytes;
+      if (i > 0 && all.written_bytes - table_bytes > bytes_max) continue;
+      step.last_file = run.files[i].blob_file_number;
+      step.written_bytes = all.written_bytes;
+    }
+    step.yield = all.yield();
+    if (count > 0 && (!best || step.yield > best->yield)) best = step;
+  }
+  return best;
+}
+
+// A step without disk space is left out. After any other error, all further steps are.
 class GarbageRemover {
  public:
-  GarbageRemover(rocksdb::DB* db, const Families& families, const RocksSpace& space,
-                 const Cleanup& cleanup, std::atomic<bool>* canceled)
-      : db_(db), families_(families), space_(space), cleanup_(cleanup) {
+  GarbageRemover(const CleanupParts& parts, const Cleanup& cleanup)
+      : parts_(parts), cleanup_(cleanup) {
     merge_.exclusive_manual_compaction = false;
-    merge_.canceled = canceled;
+    merge_.canceled = parts.canceled;
     rewrite_ = merge_;
     rewrite_.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   }
 
-  rocksdb::Status DropDeleted(rocksdb::ColumnFamilyHandle* family, const std::string& end) {
-    rocksdb::Status status = Compact(family, merge_, {{"", end}});
-    // Deletions reach the last level if they overlap nothing, or if a view keeps their records.
-    rocksdb::TablePropertiesCollection tables;
-    const rocksdb::ColumnFamilyMetaData files = FilesOf(family);
-    if (status.ok()) status = db_->GetPropertiesOfAllTables(family, &tables);
-    if (!status.ok()) return status;
-    std::set<std::string> clean;
-    for (const auto& [path, table] : tables) {
-      if (table->num_deletions == 0) clean.insert(path.substr(path.rfind('/') + 1));
-    }
-    const auto has_garbage = [&](const rocksdb::SstFileMetaData& table) {
-      return table.smallest_seqno <= cleanup_.unseen_up_to && table.smallestkey <= end &&
-             !clean.contains(table.relative_filename);
+  const rocksdb::Status& status() const { return status_; }
+
+  void DropDeletedRevisions() {
+    SplitLevel0();
+    const rocksdb::ColumnFamilyMetaData files = CountedFilesOf(parts_.families.key);
+    const std::vector<CleanupStep> steps =
+        TableSteps(files, *parts_.regions->ends(), cleanup_.key_bucket_end);
+    uint64_t garbage = 0;
+    for (const CleanupStep& step : steps) garbage += step.freed_bytes;
+    const uint64_t goal = cleanup_.size_goal_bytes;
+    const bool is_above_goal = files.size + files.blob_file_size > goal;
+    const auto needs_room = [&] {
+      return parts_.space->SpareBytes() < std::max(kRoomyDiskBytes, 2 * garbage) ||
+             (is_above_goal &&
+              BytesInUse(FilesOf(parts_.families.key)) > goal - goal / kBelowGoalParts);
     };
-    if (cleanup_.unseen_up_to == 0) return status;
-    status = Compact(family, rewrite_, RangesOf(files, has_garbage));
-    return status.ok() ? JoinSmallTables(family) : status;
+    // Deletions reach the last level if they overlap nothing, or if a view keeps their records.
+    const rocksdb::CompactRangeOptions& options = cleanup_.unseen_up_to == 0 ? merge_ : rewrite_;
+    for (const CleanupStep& step : steps) {
+      if (!cleanup_.thorough && !step.pays && !needs_room()) continue;
+      if (!Fits(step.written_bytes)) continue;
+      if (Compact(parts_.families.key, options, {{step.first, step.last}})) {
+        garbage -= step.freed_bytes;
+      }
+    }
   }
 
-  // Each cleanup can leave a small table that nothing ever overlaps.
-  rocksdb::Status JoinSmallTables(rocksdb::ColumnFamilyHandle* family) {
+  void CleanOtherBuckets() {
+    rocksdb::ColumnFamilyHandle* const family = parts_.families.other;
+    if (!Compact(family, merge_, {{"", kBucketsEnd}}) || cleanup_.unseen_up_to == 0) return;
+    const auto has_garbage = [&](const rocksdb::SstFileMetaData& table) {
+      return table.smallest_seqno <= cleanup_.unseen_up_to && table.smallestkey <= kBucketsEnd &&
+             table.num_deletions > 0;
+    };
+    Compact(family, rewrite_, RangesOf(CountedFilesOf(family), has_garbage));
     std::vector<TableRange> small =
         RangesOf(FilesOf(family), [](const auto& table) { return table.size < kSmallTableBytes; });
     std::erase_if(small, [](const TableRange& range) { return range.tables < kSmallTablesMax; });
-    return Compact(family, rewrite_, small);
+    Compact(family, rewrite_, small);
   }
 
-  rocksdb::Status EmptyBlobFiles() {
-    rocksdb::ColumnFamilyMetaData files = FilesOf(families_.key);
-    const std::vector<rocksdb::BlobMetaData>& blobs = files.blob_files;
-    const size_t count = BlobFilesToEmpty(blobs, files.size, GarbageBytesMax(files));
-    if (count == 0) return rocksdb::Status::OK();
-    const uint64_t last = blobs[count - 1].blob_file_number;
-    for (int in_vain = 0; in_vain < kStepsInVainMax;) {
-      const uint64_t oldest = blobs.front().blob_file_number;
-      rocksdb::Status status = EmptyOldestBlobFiles(files, last);
-      files = FilesOf(families_.key);
-      if (!status.ok() || blobs.empty() || blobs.front().blob_file_number > last) return status;
-      in_vain = blobs.front().blob_file_number == oldest ? in_vain + 1 : 0;
+  void EmptyBlobFiles() {
+    rocksdb::ColumnFamilyMetaData files = FilesOf(parts_.families.key);
+    if (files.blob_files.empty()) return;
+    const uint64_t newest = files.blob_files.back().blob_file_number;
+    const uint64_t garbage_max = BlobGarbageBytesMax(files);
+    const uint64_t garbage_left =
+        BlobGarbageBytes(files) > garbage_max ? garbage_max / 2 : UINT64_MAX;
+    std::set<uint64_t> ignored;
+    std::map<uint64_t, int> attempts;
+    for (; GoesOn(); files = FilesOf(parts_.families.key)) {
+      for (const rocksdb::BlobMetaData& file : files.blob_files) {
+        if (file.blob_file_number > newest) ignored.insert(file.blob_file_number);
+      }
+      const std::optional<BlobStep> step =
+          BestBlobStep(BlobRunsOf(files, ignored), BlobGarbageBytes(files) > garbage_left,
+                       std::min(kBlobStepBytesMax, parts_.space->SpareBytes() / 4));
+      if (!step) return;
+      if (++attempts[step->first_file] > kStepsInVainMax) {
+        Note(rocksdb::Status::TryAgain("a blob file is still in use"));
+      } else if (!Fits(step->written_bytes) || !CopyValues(*step)) {
+        ignored.insert(step->first_file);
+      }
     }
-    return rocksdb::Status::TryAgain("the oldest blob file is still in use");
   }
 
  private:
+  bool GoesOn() const { return status_.ok() || status_.IsNoSpace(); }
+  // Returns whether `status` is OK.
+  bool Note(const rocksdb::Status& status) {
+    if (!status.ok() && GoesOn()) status_ = status;
+    return status.ok();
+  }
+  // An attempt in vain takes the disk space from other steps for a second. But the estimate can be
+  // too high, so a defragmentation tries anyway.
+  bool Fits(uint64_t written_bytes) {
+    return cleanup_.thorough || parts_.space->Fits(written_bytes) ||
+           Note(rocksdb::Status::NoSpace());
+  }
+
   rocksdb::ColumnFamilyMetaData FilesOf(rocksdb::ColumnFamilyHandle* family) const {
     rocksdb::ColumnFamilyMetaData files;
-    db_->GetColumnFamilyMetaData(family, &files);
+    parts_.db->GetColumnFamilyMetaData(family, &files);
     return files;
   }
 
-  uint64_t GarbageBytesMax(const rocksdb::ColumnFamilyMetaData& files) const {
-    if (cleanup_.thorough) return 0;
-    uint64_t live = files.size;
-    for (const rocksdb::BlobMetaData& file : files.blob_files) live += Wanted(file);
-    const uint64_t below_goal = cleanup_.size_goal_bytes - std::min(cleanup_.size_goal_bytes, live);
-    return std::max(live / kLeftParts, std::min(below_goal, space_.SpareBytes() / 2));
+  // With the numbers of entries and deletions, which RocksDB fills in for some tables only.
+  rocksdb::ColumnFamilyMetaData CountedFilesOf(rocksdb::ColumnFamilyHandle* family) {
+    rocksdb::ColumnFamilyMetaData files = FilesOf(family);
+    rocksdb::TablePropertiesCollection by_path;
+    Note(parts_.db->GetPropertiesOfAllTables(family, &by_path));
+    rocksdb::TablePropertiesCollection by_name;
+    for (const auto& [path, table] : by_path) by_name[path.substr(path.rfind('/') + 1)] = table;
+    for (const rocksdb::LevelMetaData& level : std::exchange(files.levels, {})) {
+      std::vector<rocksdb::SstFileMetaData> tables = level.files;
+      for (rocksdb::SstFileMetaData& table : tables) {
+        // If it has just been replaced, its range may still have deletions.
+        const auto& counts = by_name[table.relative_filename];
+        table.num_entries = counts == nullptr ? table.num_entries + 1 : counts->num_entries;
+        table.num_deletions = counts == nullptr ? table.num_deletions + 1 : counts->num_deletions;
+      }
+      files.levels.emplace_back(level.level, level.size, std::move(tables));
+    }
+    return files;
   }
 
-  // One step. It empties no file with a number above `last`.
-  rocksdb::Status EmptyOldestBlobFiles(const rocksdb::ColumnFamilyMetaData& files, uint64_t last) {
-    const std::vector<rocksdb::BlobMetaData>& blobs = files.blob_files;
-    const uint64_t bytes_max = std::min(kBlobStepBytesMax, space_.SpareBytes() / 4);
-    size_t count = 1;
-    for (uint64_t bytes = Wanted(blobs.front()); count < blobs.size(); ++count) {
-      bytes += Wanted(blobs[count]);
-      if (bytes > bytes_max || blobs[count].blob_file_number > last) break;
+  // A flush puts the deletions of all regions into one table. Any step would take that table along,
+  // and with it whatever it overlaps in the next level.
+  void SplitLevel0() {
+    if (!Flush()) return;
+    const auto wide_tables = [&] {
+      const rocksdb::ColumnFamilyMetaData files = FilesOf(parts_.families.key);
+      parts_.regions->Update(files);
+      const std::shared_ptr<const RegionEnds> ends = parts_.regions->ends();
+      std::set<std::string, std::greater<>> last_keys;
+      for (const rocksdb::SstFileMetaData& table : files.levels.front().files) {
+        if (RegionOf(*ends, table.smallestkey) == RegionOf(*ends, table.largestkey)) continue;
+        last_keys.insert(table.largestkey);
+      }
+      return last_keys;
+    };
+    // RocksDB takes the whole table for one of its keys, and those of level 0 that overlap it.
+    for (const std::string& key : wide_tables()) {
+      if (wide_tables().contains(key) && !Compact(parts_.families.key, merge_, {{key, key}})) break;
     }
+  }
+
+  uint64_t BlobGarbageBytesMax(const rocksdb::ColumnFamilyMetaData& files) const {
+    if (cleanup_.thorough) return 0;
+    const uint64_t live = BytesInUse(files);
+    const uint64_t below_goal = cleanup_.size_goal_bytes - std::min(cleanup_.size_goal_bytes, live);
+    return std::max(live / kLeftParts, std::min(below_goal, parts_.space->SpareBytes() / 2));
+  }
+
+  bool CopyValues(const BlobStep& step) {
+    SplitLevel0();
+    const rocksdb::ColumnFamilyMetaData files = FilesOf(parts_.families.key);
+    if (files.blob_files.empty()) return true;
+    const auto count = std::ranges::count_if(files.blob_files, [&](const auto& file) {
+      return file.blob_file_number <= step.last_file;
+    });
     rocksdb::CompactRangeOptions options = rewrite_;
     options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
     // RocksDB multiplies by the number of files and rounds down.
-    options.blob_garbage_collection_age_cutoff =
-        std::min(1.0, (static_cast<double>(count) + 0.5) / static_cast<double>(blobs.size()));
-    const auto refers_to_them = [&](const rocksdb::SstFileMetaData& table) {
-      return table.oldest_blob_file_number != 0 &&
-             table.oldest_blob_file_number <= blobs[count - 1].blob_file_number;
+    options.blob_garbage_collection_age_cutoff = std::min(
+        1.0, (static_cast<double>(count) + 0.5) / static_cast<double>(files.blob_files.size()));
+    const auto is_of_run = [&](const rocksdb::SstFileMetaData& table) {
+      return table.oldest_blob_file_number == step.first_file;
     };
-    return Compact(families_.key, options, RangesOf(files, refers_to_them));
+    return Compact(parts_.families.key, options, RangesOf(files, is_of_run));
   }
 
-  // RocksDB divides each range into jobs of `max_compaction_bytes`.
-  rocksdb::Status Compact(rocksdb::ColumnFamilyHandle* family,
-                          const rocksdb::CompactRangeOptions& options,
-                          const std::vector<TableRange>& ranges) {
+  // RocksDB divides each range into jobs of `max_compaction_bytes`. Returns whether all are done.
+  bool Compact(rocksdb::ColumnFamilyHandle* family, const rocksdb::CompactRangeOptions& options,
+               const std::vector<TableRange>& ranges) {
+    bool done = true;
     for (const TableRange& range : ranges) {
       const rocksdb::Slice first = range.first;
       const rocksdb::Slice last = range.last;
-      rocksdb::Status status = FlushBothFamilies();
-      if (status.ok()) status = db_->CompactRange(options, family, &first, &last);
-      if (!status.ok()) return status;
+      done &= Flush() && Note(TouchBothFamilies()) &&
+              Note(parts_.db->CompactRange(options, family, &first, &last));
     }
-    return rocksdb::Status::OK();
+    return done;
+  }
+
+  bool Flush() {
+    if (!GoesOn()) return false;
+    const uint64_t spare = parts_.space->SpareBytes();
+    parts_.pace->SetHaste(RocksPace::kDiskFills, spare < kRoomyDiskBytes);
+    return Note(spare > 0 ? parts_.flush() : rocksdb::Status::NoSpace());  // a failure is fatal
   }
 
   // CompactRange flushes when memory holds records of its range, and up to RocksDB 8.0 it leaves
   // out a family that was empty when it looked: a batch written in that moment is torn. So all is
   // flushed before, and then each family gets a deletion of nothing.
-  rocksdb::Status FlushBothFamilies() {
-    if (!space_.AllowsAttempt()) return rocksdb::Status::NoSpace();  // a failed flush is fatal
-    rocksdb::Status status = db_->Flush(rocksdb::FlushOptions(), {families_.other, families_.key});
+  rocksdb::Status TouchBothFamilies() {
     // Behind all files, or the file that gets it would overlap them and have them written anew.
     std::string no_revision = cleanup_.key_bucket_end;
-    for (const TableRange& range : RangesOf(FilesOf(families_.key), [](auto&) { return true; })) {
-      no_revision = std::max(no_revision, range.last);
+    const rocksdb::ColumnFamilyMetaData files = FilesOf(parts_.families.key);
+    for (const auto* table : TablesOf(files)) {
+      no_revision = std::max(no_revision, table->largestkey);
     }
     if (!no_revision.ends_with(kNoRevision)) no_revision += kNoRevision;
     rocksdb::WriteBatch batch;
-    if (status.ok()) status = batch.Delete(families_.other, kNoKey);
-    if (status.ok()) status = batch.Delete(families_.key, no_revision);
+    rocksdb::Status status = batch.Delete(parts_.families.other, kNoKey);
+    if (status.ok()) status = batch.Delete(parts_.families.key, no_revision);
     rocksdb::WriteOptions options;
     options.disableWAL = true;
-    return status.ok() ? db_->Write(options, &batch) : status;
+    return status.ok() ? parts_.db->Write(options, &batch) : status;
   }
 
-  rocksdb::DB* const db_;
-  const Families families_;
-  const RocksSpace& space_;
+  const CleanupParts& parts_;
   const Cleanup& cleanup_;
   // The first rewrites files of the last level only where files above them overlap.
   rocksdb::CompactRangeOptions merge_;
   rocksdb::CompactRangeOptions rewrite_;
+  rocksdb::Status status_;
 };
 
 }  // namespace
 
-size_t BlobFilesToEmpty(const std::vector<rocksdb::BlobMetaData>& files, uint64_t table_bytes,
-                        uint64_t garbage_bytes_max) {
-  uint64_t garbage = 0;
-  for (const rocksdb::BlobMetaData& file : files) garbage += file.garbage_blob_bytes;
-  const uint64_t required = garbage > garbage_bytes_max ? garbage - garbage_bytes_max / 2 : 0;
-  uint64_t written = table_bytes;
-  uint64_t given_back = 0;
-  size_t count = 0;
-  for (size_t i = 0; i < files.size(); ++i) {
-    const bool is_required = given_back < required;
-    written += Wanted(files[i]);
-    given_back += files[i].garbage_blob_bytes;
-    if (is_required || (given_back >= written && files[i].garbage_blob_bytes > 0)) count = i + 1;
-  }
-  if (count > 0 || files.size() <= kBlobFilesMax) return count;
-  return written / files.size() < kSmallBlobFileBytes ? files.size() : 0;
-}
-
-rocksdb::Status RemoveGarbage(rocksdb::DB* db, const Families& families, const RocksSpace& space,
-                              const Cleanup& cleanup, std::atomic<bool>* canceled) {
-  GarbageRemover remover(db, families, space, cleanup, canceled);
+rocksdb::Status RemoveGarbage(const CleanupParts& parts, const Cleanup& cleanup) {
+  GarbageRemover remover(parts, cleanup);
   const bool keys = !cleanup.key_bucket_end.empty();
-  rocksdb::Status status;
-  if (keys) status = remover.DropDeleted(families.key, cleanup.key_bucket_end);
-  if (status.ok() && cleanup.other_buckets) {
-    status = remover.DropDeleted(families.other, kBucketsEnd);
-  }
-  // Only after that it is known what of the blob files is garbage.
-  return status.ok() && (keys || cleanup.thorough) ? remover.EmptyBlobFiles() : status;
+  if (keys) remover.DropDeletedRevisions();
+  if (cleanup.other_buckets) remover.CleanOtherBuckets();
+  // Only the merged tables tell what of the blob files is garbage.
+  if (keys || cleanup.thorough) remover.EmptyBlobFiles();
+  parts.pace->SetHaste(RocksPace::kDiskFills, false);
+  return remover.status();
 }
 
 }  // namespace etcdd::mvcc

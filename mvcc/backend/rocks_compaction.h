@@ -5,21 +5,15 @@
 #include <atomic>
 #include <cstdint>
 #include <string>
-#include <vector>
 
+#include "absl/functional/function_ref.h"
+#include "mvcc/backend/rocks_pace.h"
 #include "mvcc/backend/rocks_reads.h"
+#include "mvcc/backend/rocks_regions.h"
 #include "mvcc/backend/rocks_space.h"
 #include "rocksdb/db.h"
-#include "rocksdb/metadata.h"
 
 namespace etcdd::mvcc {
-
-// A blob file goes when nothing in it is wanted any more; what is still wanted can be copied out of
-// the oldest files. Returns how many of them to empty: those that give back at least what is
-// written for them, with `table_bytes`. If the garbage exceeds `garbage_bytes_max`, then also as
-// many as leave half of that.
-size_t BlobFilesToEmpty(const std::vector<rocksdb::BlobMetaData>& files, uint64_t table_bytes,
-                        uint64_t garbage_bytes_max);
 
 struct Cleanup {
   std::string key_bucket_end;  // deleted records up to and including it go; empty: none
@@ -27,12 +21,21 @@ struct Cleanup {
   // No view keeps the records that were deleted up to this sequence number.
   uint64_t unseen_up_to = 0;
   uint64_t size_goal_bytes = UINT64_MAX;  // as for Backend::CompactHint
-  bool thorough = false;                  // no garbage stays in blob files
+  bool thorough = false;                  // no garbage stays
 };
 
-// Blocks for as long as the work takes; `*canceled` ends it early, with an error. NoSpace: the disk
-// has no room for the next step. The steps before an error keep their effect.
-rocksdb::Status RemoveGarbage(rocksdb::DB* db, const Families& families, const RocksSpace& space,
-                              const Cleanup& cleanup, std::atomic<bool>* canceled);
+struct CleanupParts {
+  rocksdb::DB* db;
+  Families families;
+  const RocksSpace* space;
+  RocksRegions* regions;
+  RocksPace* pace;
+  absl::FunctionRef<rocksdb::Status()> flush;  // both families
+  std::atomic<bool>* canceled;                 // ends the work early, with an error
+};
+
+// Blocks for as long as the work takes. NoSpace: the disk had no room for some steps, and all
+// others are done. The steps before any other error keep their effect.
+rocksdb::Status RemoveGarbage(const CleanupParts& parts, const Cleanup& cleanup);
 
 }  // namespace etcdd::mvcc

@@ -1,5 +1,6 @@
 #include "mvcc/backend/rocks_disk.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -26,7 +27,7 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
       if (IOStatus status = disk_->BeforeManifestWrite(); !status.ok()) return status;
     } else if (has_records_) {
       IOStatus status = disk_->Timed([&] { return RocksSpace::BeforeWrite(data.size()); });
-      if (!status.ok()) return status;
+      return status.ok() ? AppendInSteps(data, options, debug) : status;
     }
     return disk_->Timed([&] { return target()->Append(data, options, debug); });
   }
@@ -36,6 +37,7 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
     return Append(data, options, debug);
   }
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
+    Pause(size_ - handed_over_ + kSyncCostBytes);
     return disk_->Timed([&] { return target()->Sync(options, debug); });
   }
   IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
@@ -47,9 +49,41 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
  private:
+  // What the file system writes for a new file, about.
+  static constexpr uint64_t kSyncCostBytes = 32 << 10;
+
+  // RocksDB's `bytes_per_sync` would leave the last MiB of each file to one sync.
+  IOStatus AppendInSteps(rocksdb::Slice data, const IOOptions& options, IODebugContext* debug) {
+    while (!data.empty()) {
+      const rocksdb::Slice part(data.data(), std::min(data.size(), handed_over_ + step_ - size_));
+      IOStatus status = disk_->Timed([&] { return target()->Append(part, options, debug); });
+      if (!status.ok()) return status;
+      data.remove_prefix(part.size());
+      size_ += part.size();
+      if (size_ < handed_over_ + step_) break;
+      status = RangeSync(std::exchange(handed_over_, size_), step_, options, debug);
+      if (!status.ok()) return status;
+      Pause(std::exchange(step_, disk_->pace_.StepBytes()));
+    }
+    return IOStatus::OK();
+  }
+
+  // RocksDB gives these priorities only to the files of flushes and compactions.
+  void Pause(uint64_t bytes) {
+    const bool is_flush = GetIOPriority() == rocksdb::Env::IO_HIGH;
+    if (!is_flush && GetIOPriority() != rocksdb::Env::IO_LOW) return;
+    const absl::Duration pause = disk_->pace_.PauseAfter(
+        is_flush ? RocksPace::kFlush : RocksPace::kCompaction, bytes, disk_->Now());
+    if (pause < absl::Milliseconds(1)) return;  // it adds to the next one
+    disk_->env_->SleepForMicroseconds(static_cast<int>(absl::ToInt64Microseconds(pause)));
+  }
+
   RocksDisk* const disk_;
   const bool is_manifest_;
   const bool has_records_;
+  uint64_t size_ = 0;
+  uint64_t handed_over_ = 0;  // the disk has begun to write up to here
+  uint64_t step_ = disk_->pace_.StepBytes();
 };
 
 class RocksDisk::ReadFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {

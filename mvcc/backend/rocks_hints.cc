@@ -11,7 +11,7 @@ namespace {
 
 // Most views end within this time, so most hints need one compaction only.
 constexpr absl::Duration kViewsAwaited = absl::Milliseconds(100);
-constexpr absl::Duration kDiskSpaceAwaited = absl::Seconds(1);
+constexpr absl::Duration kDiskSpaceAwaited = absl::Seconds(5);
 
 // The sequence number of the oldest view; the highest number when there is none.
 uint64_t OldestView(rocksdb::DB* db) {
@@ -40,7 +40,7 @@ void RocksHints::Add(std::string_view end, uint64_t size_goal_bytes) {
              older.end <= hint.end;
     });
     hints_.push_back(hint);
-    RunAfter(kViewsAwaited);
+    RunSoon();
   });
 }
 
@@ -54,15 +54,16 @@ void RocksHints::WhenCompacted(Backend::Compacted done) {
   });
 }
 
-void RocksHints::RunAfter(absl::Duration pause) {
+void RocksHints::RunSoon() {
   if (std::exchange(runs_soon_, true)) return;
-  strand_->PostAfter(pause, [this] {
+  strand_->PostAfter(kViewsAwaited, [this] {
     runs_soon_ = false;
     Run();
   });
 }
 
 void RocksHints::Run() {
+  strand_->Cancel(std::exchange(retry_, 0));
   const uint64_t oldest = OldestView(db_);
   const auto is_due = [oldest](const auto& one) { return one.sequence <= oldest; };
   Cleanup cleanup;
@@ -82,12 +83,13 @@ void RocksHints::Run() {
   std::erase_if(waiters_, is_due);
   if (absl::IsResourceExhausted(status)) {
     if (hints_.empty()) hints_.emplace_back();  // a later attempt finds out that there is room
-    return RunAfter(kDiskSpaceAwaited);
+    retry_ = strand_->PostAfter(kDiskSpaceAwaited, [this] { Run(); });
+    return;
   }
   std::erase_if(hints_, is_due);
   for (Hint& hint : hints_) hint.compacted = true;
   // Each waiter has a hint that it waits for.
-  if (!hints_.empty()) RunAfter(kViewsAwaited);
+  if (!hints_.empty()) RunSoon();
 }
 
 }  // namespace etcdd::mvcc

@@ -42,7 +42,7 @@ class RocksHints {
     Backend::Compacted done;
   };
 
-  void RunAfter(absl::Duration pause);
+  void RunSoon();
   void Run();
 
   rocksdb::DB* const db_;
@@ -52,6 +52,7 @@ class RocksHints {
   std::vector<Waiter> waiters_;
   uint64_t size_goal_bytes_ = UINT64_MAX;
   bool runs_soon_ = false;
+  base::TimerId retry_ = 0;
   // It ends before the members above. Its last tasks reach it through `strand_`.
   const std::unique_ptr<base::Strand> owned_strand_;
   base::Strand* const strand_;

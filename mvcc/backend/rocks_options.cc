@@ -38,8 +38,6 @@ constexpr int kMemtablesMax = kWaitingMemtablesMax + 1;
 constexpr int kUnlimitedFiles = 1 << 24;
 // Memory grows in steps of this, so that a nearly empty store is small.
 constexpr uint64_t kArenaBlockBytes = 64ull << 10;
-// Files are handed to the disk in steps while they are written, not all at the end.
-constexpr uint64_t kSyncStepBytes = 1ull << 20;
 // Each new file gets a buffer of this size. A larger one grows by copies, into fresh pages.
 constexpr size_t kFileBufferBytes = 64 << 10;
 // RocksDB then begins a new manifest, which lists only the present files.
@@ -94,7 +92,6 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
   // The kernel sees by itself whether a file is read in order; told that it is not, it would fetch
   // each value of a scan alone.
   options.advise_random_on_open = false;
-  options.bytes_per_sync = kSyncStepBytes;
   options.writable_file_max_buffer_size = kFileBufferBytes;
   options.avoid_unnecessary_blocking_io = true;  // no reader or writer deletes files
   options.info_log = std::make_shared<MembersLog>();
@@ -129,6 +126,10 @@ FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   options.max_compaction_bytes = 2 * kFileBytes;
   rocksdb::ColumnFamilyOptions key = options;
   key.level_compaction_dynamic_level_bytes = true;
+  // Deletions reach over all of the first level, so each merge of level 0 rewrites it.
+  key.max_bytes_for_level_base = kFileBytes / 4;
+  // Deletions wait above their records until a level is full. Larger upper levels hold more.
+  key.max_bytes_for_level_multiplier = 4;
   key.blob_file_size = kFileBytes;
   key.level0_file_num_compaction_trigger = 16;  // the deletions of one compaction mostly fit
   key.enable_blob_files = true;

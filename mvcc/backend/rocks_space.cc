@@ -8,6 +8,8 @@
 namespace etcdd::mvcc {
 namespace {
 
+// A compaction may take three quarters of the spare bytes. The rest is for new writes.
+constexpr uint64_t kTakenPerLeft = 3;
 // A compaction asks for the free space each time that it has written so much.
 constexpr uint64_t kSpaceCheckBytes = 512 << 10;
 // RocksDB repeats a failed compaction every second, which would wear out the disk.
@@ -18,6 +20,7 @@ constexpr absl::Duration kShortageShownFor = absl::Seconds(5);
 struct RunningCompaction {
   // Weak, because a database that closes does not report the end of its compactions.
   std::weak_ptr<RocksSpace> space;
+  uint64_t oldest_table = UINT64_MAX;
   uint64_t written_bytes = 0;
   uint64_t checked_bytes = 0;  // it may write up to here
 };
@@ -37,11 +40,7 @@ uint64_t RocksSpace::SpareBytes() const {
   return free - std::min(free, kFreeBytesToOpen + memtables_->memory_usage());
 }
 
-bool RocksSpace::AllowsAttempt() const {
-  const uint64_t spare = SpareBytes();
-  const absl::MutexLock lock(&mu_);
-  return spare > (clock_->Monotonic() < paused_until_ ? too_few_bytes_ : 0);
-}
+bool RocksSpace::Fits(uint64_t bytes) const { return SpareBytes() > bytes + bytes / kTakenPerLeft; }
 
 rocksdb::IOStatus RocksSpace::BeforeWrite(uint64_t bytes) {
   RunningCompaction& job = running_compaction;
@@ -49,21 +48,21 @@ rocksdb::IOStatus RocksSpace::BeforeWrite(uint64_t bytes) {
   if (space == nullptr) return rocksdb::IOStatus::OK();
   job.written_bytes += bytes;
   if (job.written_bytes <= job.checked_bytes) return rocksdb::IOStatus::OK();
-  if (!space->Allows(job.written_bytes)) return rocksdb::IOStatus::NoSpace();
+  if (!space->Allows(job.oldest_table, job.written_bytes)) return rocksdb::IOStatus::NoSpace();
   job.checked_bytes = job.written_bytes + kSpaceCheckBytes;
   return rocksdb::IOStatus::OK();
 }
 
-// A compaction may take three quarters of the spare bytes. The rest is for new writes.
-bool RocksSpace::Allows(uint64_t written_bytes) {
+bool RocksSpace::Allows(uint64_t oldest_table, uint64_t written_bytes) {
   const uint64_t spare = SpareBytes();
   const absl::Duration now = clock_->Monotonic();
   const absl::MutexLock lock(&mu_);
-  if (now < paused_until_ && spare <= too_few_bytes_) return false;
-  paused_until_ = now;
-  if (spare > written_bytes / 3) return true;
-  paused_until_ = now + kPauseWithoutSpace;
-  too_few_bytes_ = spare + written_bytes + kFreeBytesToOpen;
+  std::erase_if(pauses_, [&](const auto& pause) {
+    return now >= pause.second.until || spare > pause.second.too_few_bytes;
+  });
+  if (pauses_.contains(oldest_table)) return false;
+  if (spare > written_bytes / kTakenPerLeft) return true;
+  pauses_[oldest_table] = {now + kPauseWithoutSpace, spare + written_bytes + written_bytes / 2};
   return false;
 }
 
@@ -74,12 +73,14 @@ bool RocksSpace::IsShort() const {
 
 void RocksSpace::TryAgain() {
   const absl::MutexLock lock(&mu_);
-  paused_until_ = absl::ZeroDuration();
+  pauses_.clear();
 }
 
-void RocksSpace::OnCompactionBegin(rocksdb::DB* /*db*/,
-                                   const rocksdb::CompactionJobInfo& /*info*/) {
+void RocksSpace::OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) {
   running_compaction = {.space = weak_from_this()};
+  for (const rocksdb::CompactionFileInfo& table : info.input_file_infos) {
+    running_compaction.oldest_table = std::min(running_compaction.oldest_table, table.file_number);
+  }
 }
 
 void RocksSpace::OnCompactionCompleted(rocksdb::DB* /*db*/,

@@ -7,6 +7,7 @@
 // Thread-safe. Private to this folder.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -28,15 +29,15 @@ class RocksSpace final : public rocksdb::EventListener,
 
   // The free space, without what the next flush and the next start need. Blocks.
   uint64_t SpareBytes() const;
-  // False: a flush would not fit, or a compaction would fail at once. Blocks.
-  bool AllowsAttempt() const;
+  // Whether a compaction may write so much. Blocks.
+  bool Fits(uint64_t bytes) const;
   // Call it before each write to a table or blob file. Only a compaction's thread gets an error.
   static rocksdb::IOStatus BeforeWrite(uint64_t bytes);
 
   // Whether a compaction has failed for lack of space in the last seconds.
   bool IsShort() const;
-  // After such a failure compactions fail at once, for a while or until the disk has more room.
-  // This ends that time.
+  // After such a failure, compactions of the same table fail at once, for a while or until the
+  // disk has more room. This ends that time.
   void TryAgain();
 
   // RocksDB calls both on the thread that does the work.
@@ -44,7 +45,12 @@ class RocksSpace final : public rocksdb::EventListener,
   void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
 
  private:
-  bool Allows(uint64_t written_bytes);
+  struct Pause {
+    absl::Duration until;
+    uint64_t too_few_bytes = 0;  // spare ones
+  };
+
+  bool Allows(uint64_t oldest_table, uint64_t written_bytes);
 
   const std::shared_ptr<rocksdb::FileSystem> files_;
   const std::string directory_;
@@ -53,8 +59,7 @@ class RocksSpace final : public rocksdb::EventListener,
 
   mutable absl::Mutex mu_;
   absl::Duration short_until_ ABSL_GUARDED_BY(mu_);
-  absl::Duration paused_until_ ABSL_GUARDED_BY(mu_);
-  uint64_t too_few_bytes_ ABSL_GUARDED_BY(mu_) = 0;  // spare ones, which caused the pause
+  std::map<uint64_t, Pause> pauses_ ABSL_GUARDED_BY(mu_);  // by the oldest table of the input
 };
 
 }  // namespace etcdd::mvcc

@@ -18,8 +18,12 @@ constexpr uint32_t kPlainKeysPerPruned = 16;
 constexpr uint32_t kPlainKeysPerTightened = 256;
 // A step hashes about so much. The caller's pauses are short, and would not slow longer steps down.
 constexpr size_t kHashStepBytes = 1 << 20;
-// To give space back can rewrite all table files, so it waits until this part of them is removed.
+// To give space back costs a flush, so it waits until this part of the store is removed, or so
+// many bytes.
 constexpr uint64_t kPartsPerHint = 20;
+constexpr uint64_t kBytesPerHintMax = 8 << 20;
+// The backend guesses its garbage from numbers of records. This bounds what a wrong guess leaves.
+constexpr uint64_t kStoredPerLiveByteMax = 2;
 constexpr uint64_t kRecordOverheadBytes = 32;  // beside key and value, about
 
 std::shared_ptr<Backend> BackendOf(const StoreState& state) {
@@ -174,7 +178,9 @@ void Compaction::Finish() {
   phase_ = Phase::kFinished;
   const std::shared_ptr<Backend> backend = BackendOf(*state_);
   const bool is_almost_full = backend->SizeBytes() > state_->options_.almost_full_bytes;
-  const uint64_t bytes_min = is_almost_full ? 0 : backend->SizeInUseBytes() / kPartsPerHint;
+  const uint64_t bytes_min =
+      is_almost_full ? 0 : std::min(backend->SizeInUseBytes() / kPartsPerHint, kBytesPerHintMax);
+  uint64_t live_bytes = state_->inventory_.records * kRecordOverheadBytes;
   {
     absl::MutexLock lock(&state_->mu_);
     state_->finished_compact_ = std::max(state_->finished_compact_, revision_);
@@ -189,9 +195,11 @@ void Compaction::Finish() {
     }
     if (state_->unhinted_bytes_ < bytes_min) return;
     state_->unhinted_bytes_ = 0;
+    live_bytes += state_->index_->UsageOf({}, {}).all_bytes();
   }
-  backend->CompactHint(EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}),
-                       state_->options_.almost_full_bytes);
+  backend->CompactHint(
+      EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}),
+      std::min(state_->options_.almost_full_bytes, kStoredPerLiveByteMax * live_bytes));
 }
 
 }  // namespace etcdd::mvcc

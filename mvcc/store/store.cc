@@ -44,6 +44,19 @@ bool IsIndexBloated(const StoreState& s, uint64_t key_bytes) {
          key_bytes + key_bytes / 2 + kToleratedRecords * record_bytes;
 }
 
+// The old base, its journal and a new base can hold each name three times, outside of the quota.
+// Where names are much of the quota, that fills the disk, and saves a start little. Between the two
+// shares an index stays but no first one is written.
+constexpr double kNamesShareToBeginIndex = 0.4;
+constexpr double kNamesShareToKeepIndex = 0.5;
+
+bool NamesExceed(double share, const StoreOptions& options, const StoreStats& stats) {
+  constexpr uint64_t kStubBytesBesideName = 32;
+  const uint64_t stubs = stats.key_bytes - stats.index_bytes;
+  const uint64_t names = stubs - std::min(stubs, stats.index_keys * kStubBytesBesideName);
+  return static_cast<double>(names) > share * static_cast<double>(options.almost_full_bytes);
+}
+
 }  // namespace
 
 Store::Store(std::unique_ptr<StoreState> state) : state_(std::move(state)) {}
@@ -274,6 +287,9 @@ void Store::TrimIndex(Batch* batch, bool may_rewrite) {
   // A new base would have the names of the present one, so that has to go first.
   const bool is_stuck = s.journal_.HasBaseAt(s.latest_) || (!may_rewrite && s.journal_.complete());
   if (is_stuck && IsIndexBloated(s, stats().key_bytes)) s.journal_.Drop();
+  if (s.journal_.complete() && NamesExceed(kNamesShareToKeepIndex, s.options_, stats())) {
+    s.journal_.Drop();
+  }
   s.journal_.DeleteStale(SIZE_MAX, batch);
 }
 
@@ -287,7 +303,8 @@ std::unique_ptr<IndexWriter> Store::NewIndexWriter() {
       (!s.journal_.HasBaseAt(s.latest_) && IsIndexBloated(s, stats().key_bytes));
   const bool due = s.journal_.complete()
                        ? is_outdated
-                       : backend()->SizeBytes() > options.full_scan_bytes_max / 2;
+                       : backend()->SizeBytes() > options.full_scan_bytes_max / 2 &&
+                             !NamesExceed(kNamesShareToBeginIndex, options, stats());
   if (!due || !knows_sizes()) return nullptr;
   {
     absl::MutexLock lock(&s.mu_);

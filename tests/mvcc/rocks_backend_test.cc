@@ -18,7 +18,7 @@
 #include "absl/synchronization/notification.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/rocks_compaction.h"
+#include "mvcc/backend/rocks_garbage.h"
 
 namespace etcdd::mvcc {
 namespace {
@@ -306,6 +306,44 @@ TEST_F(RocksBackendTest, OldTablesStayWhenNewRecordsAreDeleted) {
   EXPECT_THAT(Files(".sst"), IsSupersetOf(old));
 }
 
+TEST_F(RocksBackendTest, AFewDeletionsInOldTablesWaitWhileNewGarbageGoes) {
+  options_.write_buffer_bytes = 4 << 20;
+  Open();
+  Put(0, 10'000, 2000);
+  Compact(10'000);
+  const auto large_tables = [this] {
+    Open();  // deletes the files that are out of use
+    std::vector<std::filesystem::path> tables = Files(".sst");
+    std::erase_if(tables, [](const auto& file) {
+      std::error_code gone;
+      return std::filesystem::file_size(file, gone) < 2 << 20 || gone;
+    });
+    return tables;
+  };
+  std::vector<std::filesystem::path> old = large_tables();
+  ASSERT_GE(old.size(), 4u);
+  old.resize(3);  // the newest may still be in the first level
+  const uint64_t before = backend_->SizeBytes();
+  const auto shrinks_to = [this](uint64_t bytes) {
+    absl::Notification never;
+    for (int i = 0; i < 6000 && backend_->SizeBytes() > bytes; ++i) {
+      never.WaitForNotificationWithTimeout(absl::Milliseconds(10));
+    }
+    return backend_->SizeBytes() <= bytes;
+  };
+  Put(20'000, 21'000, 2000);
+  ASSERT_TRUE(backend_->Flush().ok());
+  Delete(0, 10'000, 50);
+  Delete(20'000, 21'000);
+  backend_->CompactHint(Key(21'000), UINT64_MAX);
+  EXPECT_TRUE(shrinks_to(before + 200'000));
+  EXPECT_THAT(large_tables(), IsSupersetOf(old));
+
+  backend_->CompactHint(Key(21'000), before / 2);
+  EXPECT_TRUE(shrinks_to(before - 200'000));
+  EXPECT_THAT(large_tables(), Not(Contains(old[0])));
+}
+
 TEST_F(RocksBackendTest, TheManifestIsReplacedBeforeItGrowsLarge) {
   // The manifest has the first and the last key of each table.
   const std::string key(100'000, 'k');
@@ -382,14 +420,13 @@ rocksdb::BlobMetaData File(uint64_t total, uint64_t garbage) {
 }
 
 size_t WithRoom(const std::vector<rocksdb::BlobMetaData>& files, uint64_t table_bytes) {
-  return BlobFilesToEmpty(files, table_bytes, UINT64_MAX);
+  return BlobFilesToEmpty(files, table_bytes, /*must=*/false);
 }
 
-TEST(BlobFilesToEmptyTest, LeavesHalfOfTheLimit) {
+TEST(BlobFilesToEmptyTest, TakesAllGarbageIfItMust) {
   const std::vector files = {File(100, 0), File(100, 30), File(100, 10), File(100, 0)};
-  EXPECT_EQ(BlobFilesToEmpty(files, 0, 40), 0u);
-  EXPECT_EQ(BlobFilesToEmpty(files, 0, 39), 2u);
-  EXPECT_EQ(BlobFilesToEmpty(files, 0, 0), 3u);
+  EXPECT_EQ(WithRoom(files, 0), 0u);
+  EXPECT_EQ(BlobFilesToEmpty(files, 0, /*must=*/true), 3u);
 }
 
 TEST(BlobFilesToEmptyTest, GivesBackAtLeastWhatItWrites) {
@@ -405,7 +442,7 @@ TEST(BlobFilesToEmptyTest, GivesBackAtLeastWhatItWrites) {
 TEST(BlobFilesToEmptyTest, JoinsManySmallFiles) {
   EXPECT_EQ(WithRoom(std::vector(2000, File(1 << 16, 0)), 0), 2000u);
   EXPECT_EQ(WithRoom(std::vector(2000, File(256 << 20, 0)), 0), 0u);
-  EXPECT_EQ(WithRoom(std::vector(200, File(1 << 16, 0)), 0), 0u);
+  EXPECT_EQ(WithRoom(std::vector(10, File(1 << 16, 0)), 0), 0u);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import os
 import random
+import shutil
 import time
 from pathlib import Path
 
@@ -45,7 +46,7 @@ class AgeingCase(DoctorCase):
 
     maxDiff = None
 
-    def begin(self, load, quota, memory, seed=0, size=3):
+    def begin(self, load, quota, memory, seed=0, size=3, flags=()):
         self.load, self.quota, self.memory, self.rng = load, quota, memory, random.Random(seed)
         self.groups, places = [], []
         for number in range(size):
@@ -59,7 +60,7 @@ class AgeingCase(DoctorCase):
             places.append({"data_dir": str(disk.path / "data"), "prefix": group.prefix()})
         cluster = self.cluster(size, f"--quota-backend-bytes={quota}", "--snapshot-count=200",
                                "--election-timeout=3000", "--strict-reconfig-check=false",
-                               places=places).start()
+                               *flags, places=places).start()
         self.members = cluster.members
         self.addCleanup(self.no_errors, cluster)
         self.clients = {m: self.client(m, timeout_seconds=120) for m in self.members}
@@ -169,6 +170,18 @@ class AgeingCase(DoctorCase):
         self.assertEqual(of.terminate(), 0)
         of.start()
 
+    def move_wal_away(self, of):
+        """Then only the database is short of space on a full disk."""
+        of.kill()
+        os.symlink(shutil.move(of.wal_dir(), of.scratch), of.wal_dir())
+        self.defragment(of.start())
+
+    def keys_come_and_go(self, rounds, keys):
+        for _ in range(rounds):
+            self.write((self.name(b"/jobs/", 1000), b"v") for _ in range(keys))
+            self.delete(b"/jobs/")
+            self.compact()
+
     def disk_is_nearly_full(self):
         """Some keys of each file are deleted, so all files have to be rewritten."""
         tight = self.rng.choice(self.others)
@@ -195,10 +208,7 @@ class AgeingCase(DoctorCase):
         away = self.rng.choice(self.others)
         self.same_hashes(self.members)
         away.kill()
-        for _ in range(rounds):
-            self.write((self.name(b"/jobs/", 1000), b"v") for _ in range(keys))
-            self.delete(b"/jobs/")
-            self.compact()
+        self.keys_come_and_go(rounds, keys)
         away.start()
         self.assertEqual([text for text in away.messages() if "no memory" in text], [])
         return away

@@ -8,11 +8,12 @@
 import argparse
 import contextlib
 import functools
-import os
 import random
 import shutil
 import statistics
+import subprocess
 import sys
+import tempfile
 import time
 import unittest
 
@@ -21,6 +22,8 @@ import grpc
 import http_pages
 import member
 from ageing import MIB, AgeingCase, Load, database_files
+from archive_case import backup_metric
+from backup_case import utl_binary
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--seeds", type=int, default=1)
@@ -57,6 +60,15 @@ class AgeingTest(AgeingCase):
         self.client_fills_quota(key_bytes=2000, value_bytes=16)
         self.check()
 
+    def test_long_keys_and_their_tombstones_fit_the_disk(self):
+        self.begin(Load(2000, 16, share=0), 48 * MIB, 1024 * MIB, size=1,
+                   flags=[f"--memory-limit-bytes={384 * MIB}"])
+        self.write((self.name(b"/long/", 2000), b"v") for _ in range(22_000))
+        self.restart(self.oldest)  # a start checks at once whether to store the index
+        self.delete(b"/long/")
+        self.defragment(self.oldest)
+        self.assertLess(sum(database_files(self.oldest).values()), 2 * self.quota)
+
     def test_a_nearly_full_disk_stops_no_member(self):
         self.begin(Load(20, 3000), 64 * MIB, 256 * MIB)
         self.disk_is_nearly_full()
@@ -68,6 +80,39 @@ class AgeingTest(AgeingCase):
         away = self.member_is_away(rounds=14, keys=7000)
         self.assertNotIn("applied snapshot", away.messages())
         self.check()
+
+    def test_a_restore_fits_the_memory_and_quota_of_running(self):
+        url = "file://" + self.enterContext(tempfile.TemporaryDirectory())
+        self.begin(Load(20, 3000, share=0.5), 32 * MIB, 128 * MIB, size=1,
+                   flags=[f"--backup-url={url}"])
+        self.keys_come_and_go(rounds=20, keys=7000)
+        revision = self.kv.put(b"last", b"v").header.revision
+        self.until("the backup", lambda: backup_metric(self.oldest, "revision") >= revision
+                   and backup_metric(self.oldest, "restorable_from_timestamp_seconds"))
+        self.oldest.kill()
+        shutil.rmtree(self.oldest.data_dir)
+        subprocess.run([*self.groups[0].prefix(), utl_binary(), "backup", "restore", url,
+                        "--data-dir", self.oldest.data_dir], check=True, timeout=300)
+        self.oldest.start()
+        self.assertEqual(self.patiently(self.kv.get, b"last").count, 1)
+        self.kv.put(b"tick", b"")
+        self.check()
+
+    def test_a_step_without_room_holds_up_no_other(self):
+        for cold_bytes, hot_bytes in (3000, 200_000), (30_000, 200_000), (3000, 2000):
+            self.begin(Load(20, cold_bytes, share=0.45), 64 * MIB, 4096 * MIB, size=1)
+            self.move_wal_away(self.oldest)
+            before = self.kv.status().dbSize
+            with self.disk_with(self.oldest, 18 * MIB):
+                self.delete_keys([self.keys.pop(0)])
+                for number in range(40):
+                    self.write((b"hot%d" % n, self.rng.randbytes(hot_bytes))
+                               for n in range(800_000 // hot_bytes))
+                    self.kv.put(b"lasting%d" % number, self.rng.randbytes(5000))
+                    self.compact()
+                    self.until("the cleanup", lambda: self.kv.status().dbSize < before + 8 * MIB)
+            self.check()
+            self.doCleanups()
 
     def test_cleanup_waits_for_room_and_says_so(self):
         for value_bytes in 3000, 30_000:
@@ -101,10 +146,7 @@ class AgeingTest(AgeingCase):
     def test_a_new_index_waits_for_room(self):
         self.begin(Load(2000, 16, share=0.3), 200 * MIB, 1024 * MIB, size=1)
         self.oldest.args += ["--memory-limit-bytes", str(512 * MIB)]
-        self.oldest.kill()
-        wal = shutil.move(self.oldest.wal_dir(), self.oldest.scratch)
-        os.symlink(wal, self.oldest.wal_dir())  # only the database is short of space
-        self.defragment(self.oldest.start())
+        self.move_wal_away(self.oldest)
         hot = [(b"h" * 2000 + b"%d" % number, b"v") for number in range(128)]
         with self.disk_with(self.oldest, 40 * MIB):
             self.report_where(lambda report: "disk_almost_full" in str(report), self.oldest)

@@ -136,6 +136,8 @@ absl::Status FillBackup(const FlagValues& values, server::BackupConfig* backup) 
   backup->key_file = values.Text("backup-key-file");
   backup->scratch_dir = values.Text("backup-scratch-dir");
   backup->restores_if_empty = values.Bool("backup-restore-if-empty");
+  backup->restore_timeline = values.Text("backup-restore-timeline");
+  backup->is_read_only = values.Bool("backup-read-only");
   backup->retention = values.Duration("backup-retention");
   backup->base_interval = values.Duration("backup-base-interval");
   backup->proof_interval = values.Duration("backup-proof-interval");

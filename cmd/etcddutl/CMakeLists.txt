@@ -13,7 +13,8 @@ etcdd_library(
 # The commands for archives, and undo.
 etcdd_library(
   NAME etcdd_utl_archive
-  SOURCES archive/list.cc archive/open_archive.cc archive/prune.cc archive/restore.cc
+  SOURCES archive/list.cc archive/open_archive.cc archive/prune.cc
+    archive/accept_loss.cc archive/restore.cc
     archive/verify.cc archive/work.cc undo/cluster.cc undo/plan.cc undo/put_back.cc undo/report.cc
     undo/then.cc undo/undo.cc undo/kubernetes/deletion.cc undo/kubernetes/object.cc
     undo/kubernetes/object_graph.cc undo/kubernetes/selection.cc

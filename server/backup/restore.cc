@@ -17,6 +17,8 @@
 #include "snap/membership_json.h"
 #include "snap/snapshotter.h"
 #include "wal/wal.h"
+#include "server/apply/alarm_store.h"
+#include "server/base/log.h"
 
 namespace etcdd::backup {
 namespace {
@@ -49,6 +51,13 @@ absl::Status RewriteBackend(const RestoreOptions& options, const std::vector<Mem
   const std::unique_ptr<mvcc::View> view = backend.NewView();
   const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
   ETCDD_RETURN_IF_ERROR(ReplaceMembers(*view, members, *batch));
+  // CORRUPT says that members differ, and all new members begin with the same data.
+  apply::AlarmStore alarms;
+  ETCDD_RETURN_IF_ERROR(alarms.Restore(*view));
+  for (const apply::Alarm& alarm : alarms.List(apply::kAlarmCorrupt)) {
+    ETCDD_LOG(kWarn, "cleared the backup's CORRUPT alarm; if the backup was taken from that member, check the data", {{"member-id", base::LogId(alarm.member_id)}});
+    alarms.Deactivate(alarm, *batch, apply::AlarmSender::kClient);
+  }
   batch->Put(Bucket::kMeta, server::kConsistentIndexKey, base::BigEndian64(members.size()));
   server::DropAppliedRevision(batch.get());
   batch->Put(Bucket::kMeta, server::kTermKey, base::BigEndian64(kFirstTerm));

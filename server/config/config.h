@@ -32,6 +32,8 @@ struct BackupConfig {
   absl::Duration upload_interval = absl::Milliseconds(500);
   uint64_t backlog_bytes_max = uint64_t{1} << 30;
   bool restores_if_empty = false;  // with `auto`, when all members are empty
+  std::string restore_timeline;
+  bool is_read_only = false;
 };
 
 // One entry of --initial-cluster.

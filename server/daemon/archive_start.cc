@@ -3,8 +3,8 @@
 #include "absl/strings/str_cat.h"
 #include "server/backup/progress.h"
 #include "server/backup/replay/check_files.h"
+#include "server/backup/replay/recovery_plan.h"
 #include "server/backup/replay/restore_member.h"
-#include "server/backup/replay/timeline_choice.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/os/memory/memory_budget.h"
@@ -59,16 +59,20 @@ absl::Status RestoreArchive(DaemonHost& host, const Config& config, const Bootst
   ETCDD_ASSIGN_OR_RETURN(const auto store,
                          objects::OpenObjectStore(config.backup.url, {config.backup.key_file}));
   ETCDD_ASSIGN_OR_RETURN(const archive::Catalog catalog, replay::ReadSteadyCatalog(*store));
-  replay::Timelines timelines;
-  for (const archive::Timeline& timeline : catalog.timelines) timelines.push_back(&timeline);
-  if (timelines.empty()) return absl::NotFoundError("the backup is gone; start the member again");
-  const auto timeline = replay::ChooseTimeline(timelines, {}, host.clock().Wall());
-  if (!timeline.ok()) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        timeline.status().message(), ". Restore each member with `etcddutl backup restore`"));
+  if (catalog.timelines.empty())
+    return absl::NotFoundError("the backup is gone; start the member again");
+  const auto plan = replay::PlanRecovery(
+      catalog, {.timeline = config.backup.restore_timeline, .now = host.clock().Wall()});
+  if (!plan.ok()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(plan.status().message(),
+                     ". Restore each member with `etcddutl backup restore`, or name a timeline "
+                     "with --backup-restore-timeline"));
   }
-  replay::RestorePoint point;
-  point.timeline = *timeline;
+  if (!plan->shortfall.empty()) {
+    ETCDD_LOG(kWarn, "the backup lacks its newest writes", {{"detail", plan->shortfall}});
+  }
+  replay::RestorePoint point{plan->timeline, plan->target};
   ETCDD_ASSIGN_OR_RETURN(point.raise_to, replay::RaisedRevision(catalog));
   replay::ReplayOptions place;
   place.store = store.get();

@@ -7,6 +7,7 @@
 
 #include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
+#include "server/backup/objects/encrypted_store.h"
 #include "server/backup/replay/read_chain.h"
 #include "server/backup/replay/verify.h"
 #include "server/base/log.h"
@@ -15,6 +16,8 @@
 #include "server/daemon/threads.h"
 #include "server/lifecycle/member_run.h"
 #include "server/member/local_member.h"
+#include "server/member/status/overview.h"
+#include "server/os/detached.h"
 #include "server/process/system.h"
 
 namespace etcdd::server {
@@ -39,6 +42,13 @@ absl::Status CheckScratchSpace(const std::string& dir, uint64_t bytes) {
                    bytes + kDiskReserveBytes, "; make room, or set --backup-scratch-dir"));
 }
 
+absl::StatusOr<std::string> SecretIn(const std::string& key_file) {
+  if (key_file.empty()) return "";
+  ETCDD_ASSIGN_OR_RETURN(const auto key,
+                         objects::ReadKeyFile(*base::NewPosixFileSystem(), key_file));
+  return key.secret;
+}
+
 void LogBypassed(const std::vector<absl::Status>& bypassed) {
   for (const absl::Status& damage : bypassed) {
     ETCDD_LOG(kWarn, "a file of the backup is damaged; another one has its entries",
@@ -50,7 +60,7 @@ void LogBypassed(const std::vector<absl::Status>& bypassed) {
 
 absl::Status DaemonBackup::Open() {
   const Config& config = *parts_.config;
-  if (config.backup.url.empty()) return absl::OkStatus();
+  if (config.backup.url.empty() || config.backup.is_read_only) return absl::OkStatus();
   objects::StoreOptions options{.key_file = config.backup.key_file,
                                 .retry_time = absl::ZeroDuration()};
   // A base has at most 10,000 parts, and one of them is in memory.
@@ -60,12 +70,17 @@ absl::Status DaemonBackup::Open() {
   const uint64_t limit = parts_.memory->budget().limit_bytes;
   options.part_bytes =
       std::max<uint64_t>(options.part_bytes, limit == 0 ? wanted : std::min(wanted, limit / 64));
+  const std::string snap_dir = DataDir(config.data_dir, config.wal_dir).SnapDir();
+  const auto record = archive::ReadLocalRecord(*scratch_fs_, snap_dir);
+  options.must_exist = record.has_value() &&
+                       record->url_hash == base::Crc32c(0, objects::RedactUrl(config.backup.url));
   auto store = objects::OpenObjectStore(config.backup.url, options);
   if (!store.ok()) {
     return absl::InvalidArgumentError(
         absl::StrCat("cannot use --backup-url: ", store.status().message()));
   }
   store_ = *std::move(store);
+  ETCDD_ASSIGN_OR_RETURN(key_secret_, SecretIn(config.backup.key_file));
   log_written_ = ModificationTime(DataDir(config.data_dir, config.wal_dir).WalEndFile());
   return absl::OkStatus();
 }
@@ -78,6 +93,7 @@ void DaemonBackup::Start(MemberRun* run) {
       parts_.fs, dir, archive::DirectoryFingerprint(*scratch_fs_, dir.SnapDir(), config.name),
       archive::ReadLocalRecord(*parts_.fs, dir.SnapDir())};
   server_ = run->server();
+  overview_ = &run->server()->overview();
   // Members may share --backup-scratch-dir, and the proof removes its own directory whole.
   scratch_dir_ = config.backup.scratch_dir.empty()
                      ? base::JoinPath(dir.root(), kBackupScratchName)
@@ -87,14 +103,16 @@ void DaemonBackup::Start(MemberRun* run) {
   // Not patient: its delay is what a disaster loses.
   shipping_ = base::NewThreadStrand("etcdd-ship");
   chores_ = NewPatientStrand("etcdd-archive");
+  checks_ = NewPatientStrand("etcdd-dry-run");
   bulk_ = NewPatientStrand("etcdd-proof", kMostPatientNice);
   bulk_->Post([this] { scratch_fs_->RemoveTree(scratch_dir_).IgnoreError(); });
   source_.emplace(server_, archive::WalFiles{parts_.fs, dir.WalDir(), shipping_.get()},
                   absl::bind_front(&MemberRun::KeepWalFrom, run));
-  archiver_.emplace(
-      archive::Context{MakeOptions(), parts_.loop, shipping_.get(), chores_.get(), bulk_.get(),
-                       parts_.background, parts_.clock, parts_.random, store_.get(), &*source_,
-                       absl::bind_front(&DaemonBackup::Prove, this), std::move(directory)});
+  archiver_.emplace(archive::Context{
+      MakeOptions(), parts_.loop, shipping_.get(), chores_.get(), bulk_.get(), parts_.background,
+      parts_.clock, parts_.random, store_.get(), &*source_,
+      absl::bind_front(&DaemonBackup::Prove, this), std::move(directory), checks_.get(),
+      [this] { return Peers(); }, [this] { return CheckKeyFile(); }});
   archive::AddMetrics([this] { return status().value_or(archive::Status()); }, parts_.metrics);
 }
 
@@ -104,12 +122,48 @@ void DaemonBackup::Finish(base::Task done) {
 }
 
 void DaemonBackup::Close() {
+  is_closed_ = true;
   if (store_ != nullptr) store_->Cancel();
   archiver_.reset();
   source_.reset();
   shipping_.reset();
   chores_.reset();
   bulk_.reset();
+  checks_.reset();
+}
+
+void DaemonBackup::CheckAgain() {
+  if (archiver_.has_value()) archiver_->CheckAgain();
+}
+
+std::vector<archive::Peer> DaemonBackup::Peers() const {
+  std::vector<archive::Peer> peers;
+  for (const membership::Member& member : server_->cluster().members()) {
+    if (member.id == server_->identity().member_id) continue;
+    archive::Peer& peer = peers.emplace_back();
+    peer.name = member.name;
+    for (const v1::MemberOverview& told : overview_->last().members()) {
+      if (told.id() != member.id || !told.has_vitals()) continue;
+      const v1::BackupVitals& backup = told.vitals().backup();
+      peer.base = backup.base();
+      if (backup.retention_ms() > 0 || !told.vitals().has_backup()) {
+        peer.retention = absl::Milliseconds(backup.retention_ms());
+      }
+    }
+  }
+  return peers;
+}
+
+absl::Status DaemonBackup::CheckKeyFile() const {
+  const std::string& path = parts_.config->backup.key_file;
+  // The file may be on a mount that hangs.
+  const os::DetachedCall<absl::StatusOr<std::string>> read([path] { return SecretIn(path); });
+  ETCDD_ASSIGN_OR_RETURN(const std::string secret, read.AwaitWhile([this] { return !is_closed_; }));
+  if (secret == key_secret_) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat(path,
+                   " does not hold the key with which this member encrypts the backup. Put that "
+                   "key back; to change the key, give all members a new --backup-url"));
 }
 
 std::optional<archive::Status> DaemonBackup::status() const {
@@ -127,6 +181,8 @@ archive::Options DaemonBackup::MakeOptions() const {
   options.backlog_bytes_max = config.backlog_bytes_max;
   options.is_encrypted = !config.key_file.empty();
   options.forced_new_cluster = parts_.config->force_new_cluster;
+  options.forced_bump = static_cast<int64_t>(parts_.config->force_bump_revisions);
+  options.restore_timeline = config.restore_timeline;
   options.earlier_run = {source_->last_log_index(), server_->raft_term(), log_written_};
   // A file exists about three times while it is shipped or merged, and both happen at once.
   if (const uint64_t limit = parts_.memory->budget().limit_bytes; limit > 0) {

@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -32,6 +33,7 @@ namespace etcdd::server {
 
 class LocalMember;
 class MemberRun;
+class Overview;
 
 class DaemonBackup {
  public:
@@ -57,11 +59,15 @@ class DaemonBackup {
   // Does not wait for the store. Idempotent.
   void Close();
 
+  // Begins a dry run of the recovery.
+  void CheckAgain();
   // Nothing: backups are off.
   std::optional<archive::Status> status() const;
 
  private:
   archive::Options MakeOptions() const;
+  std::vector<archive::Peer> Peers() const;
+  absl::Status CheckKeyFile() const;
   // These run on the thread for proofs.
   absl::StatusOr<archive::Tested> Prove(const archive::Timeline& timeline,
                                         const archive::Chain& chain,
@@ -72,13 +78,17 @@ class DaemonBackup {
   const Parts parts_;
   absl::Time log_written_ = absl::InfiniteFuture();  // last, before this run
   std::unique_ptr<objects::ObjectStore> store_;
+  std::string key_secret_;  // of store_
+  std::atomic<bool> is_closed_ = false;
   LocalMember* server_ = nullptr;
+  const Overview* overview_ = nullptr;
   std::string scratch_dir_;
   // It may lie outside of the member's directories.
   const std::unique_ptr<base::FileSystem> scratch_fs_ = base::NewPosixFileSystem();
   std::unique_ptr<base::Strand> shipping_;
   std::unique_ptr<base::Strand> chores_;
   std::unique_ptr<base::Strand> bulk_;
+  std::unique_ptr<base::Strand> checks_;
   std::optional<archive::MemberSource> source_;
   std::optional<archive::Archiver> archiver_;
 };

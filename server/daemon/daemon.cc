@@ -251,7 +251,8 @@ class Daemon {
                                  [this](v1::Vitals* vitals) { AddVitals(vitals); },
                                  [this](base::Conditions* out) { Report(out); },
                                  config_.auto_compaction_period > absl::ZeroDuration() ||
-                                     config_.auto_compaction_revisions > 0});
+                                     config_.auto_compaction_revisions > 0,
+                                 [this] { backup_.CheckAgain(); }});
     AddFeatureGauges(config_.features, &metrics_);
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(server_, &metrics_);
@@ -275,7 +276,7 @@ class Daemon {
     run_->Report(out);
     clients_.Report(out);
     audit_log_.Report(out);
-    if (const auto backup = backup_.status()) ReportBackup(*backup, config_.backup, out);
+    if (const auto backup = backup_.status()) ReportBackup(*backup, out);
   }
 
   void Serve() {

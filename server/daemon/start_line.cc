@@ -93,6 +93,8 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"audit-log-path", config.audit_log.path},
        {"auto-repair", config.auto_repair},
        {"backup-restore-if-empty", config.backup.restores_if_empty},
+       {"backup-restore-timeline", config.backup.restore_timeline},
+       {"backup-read-only", config.backup.is_read_only},
        {"auto-disarm-nospace", config.auto_disarm_nospace},
        {"allow-etcd34-clients", config.allow_etcd34_clients},
        {"experimental-join-etcd-cluster", config.join_etcd_cluster}});

@@ -11,7 +11,7 @@
 namespace etcdd::server {
 
 void AddBackupVitals(const archive::Status& status, v1::BackupVitals* vitals);
-void ReportBackup(const archive::Status& status, const BackupConfig& config, base::Conditions* out);
+void ReportBackup(const archive::Status& status, base::Conditions* out);
 void AddSettings(const Config& config, v1::Vitals* vitals);
 
 }  // namespace etcdd::server

@@ -44,6 +44,9 @@ OURS = {
     "server/member/": _MEMBER + ["server/metrics/top/"],
     "server/backup/": _MEMBER,
     "server/backup/archive/": _MEMBER + ["server/backup/", "server/backup/objects/"],
+    "server/backup/archive/shipping/": _MEMBER + [
+        "server/backup/", "server/backup/archive/", "server/backup/objects/",
+        "server/backup/replay/"],
     "server/concurrency/": _MEMBER,
     "server/backup/replay/": _MEMBER + [
         "server/backup/archive/", "server/backup/", "server/backup/objects/"],

@@ -110,6 +110,11 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
       ->check([](const std::string& text) {
         return ParseAge(text).has_value() ? "" : "give a time with its unit, such as 7d or 12h";
       });
+  prune
+      .add_flag("--accept-loss", flags->accept_loss,
+                "Delete nothing now. End the warnings about gaps, and about writes that a forced "
+                "or restored cluster left behind; those writes then expire")
+      ->excludes("--retention", "--yes");
 
   AddArchiveRestoreFlags(
       add("restore", "Restore a point in time (default: the latest) to a new data directory",

@@ -20,6 +20,7 @@ struct BackupFlags {
   // Of prune.
   bool dry_run = false;
   bool yes = false;
+  bool accept_loss = false;
   std::optional<absl::Duration> retention;
 
   // Of restore.
@@ -35,6 +36,7 @@ absl::Status BackupList(const BackupFlags& flags, const std::string& form);
 // DataLoss when it has printed a problem.
 absl::Status BackupVerify(const BackupFlags& flags, const std::string& form);
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form);
+absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form);
 absl::Status BackupPrune(const BackupFlags& flags, const std::string& form);
 
 }  // namespace etcdd::utl

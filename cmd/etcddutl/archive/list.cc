@@ -46,14 +46,17 @@ std::string TimelineText(const OpenedArchive& opened, const archive::Timeline& t
   }
   for (const archive::Origin& origin : timeline.origins) {
     if (!origin.parent.has_value()) continue;
-    absl::StrAppend(&text, "  parent      ", origin.parent->Name(), " up to revision ",
-                    origin.branch_revision, " (", Abseil(ReasonName(origin.reason)), ")\n");
+    const std::string line =
+        absl::StrCat("  parent      ", origin.parent->Name(), " up to revision ",
+                     origin.branch_revision, " (", Abseil(ReasonName(origin.reason)), ")\n");
+    if (text.find(line) == std::string::npos) text += line;  // records repeat each other
   }
   absl::StrAppend(
       &text, "  last seen   ", TimeText(timeline.last_seen),
       opened.catalog.IsSuperseded(timeline) ? "; a later timeline has taken its place" : "",
       "\n  holds       ", KeysText(*opened.store, timeline), "\n  size        ",
-      ShortSize(timeline.stored_bytes), " in ", GroupedNumber(timeline.files), " files\n");
+      timeline.has_unlisted_files ? "more than " : "", ShortSize(timeline.stored_bytes), " in ",
+      GroupedNumber(timeline.files), " files\n");
   for (const archive::File& step : timeline.clock_steps) {
     absl::StrAppend(&text, "  clock       went back from ", TimeText(step.end.time), " to ",
                     TimeText(step.stepped_to), "\n");
@@ -114,7 +117,8 @@ std::string TimelineJson(const archive::Timeline* timeline) {
       ProofJson(timeline->last_proof), R"(,"bootstrapId":)",
       timeline->BootstrapId() == 0 ? "null" : JsonText(base::LogId(timeline->BootstrapId())),
       R"(,"origins":)", JsonList(timeline->origins, OriginJson), R"(,"lastSeen":)",
-      JsonText(TimeText(timeline->last_seen)), "}");
+      JsonText(TimeText(timeline->last_seen)), R"(,"hasUnlistedFiles":)",
+      timeline->has_unlisted_files ? "true" : "false", "}");
 }
 
 }  // namespace

@@ -56,16 +56,16 @@ std::optional<absl::Duration> ParseAge(const std::string& text) {
   return 24 * days + age;
 }
 
-absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags) {
+absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags,
+                                          const archive::ListingScope& scope) {
   OpenedArchive opened;
-  ETCDD_ASSIGN_OR_RETURN(opened.store, objects::OpenObjectStore(flags.url, {flags.key_file}));
+  ETCDD_ASSIGN_OR_RETURN(
+      opened.store,
+      objects::OpenObjectStore(flags.url, {.key_file = flags.key_file, .keeps_owner = true}));
   ETCDD_RETURN_IF_ERROR(opened.store->Check(objects::Access::kRead));
-  ETCDD_ASSIGN_OR_RETURN(opened.catalog, replay::ReadSteadyCatalog(*opened.store));
-  Timelines all;
-  for (const Timeline& timeline : opened.catalog.timelines) {
-    all.push_back(&timeline);
-    if (timeline.id.Name().starts_with(flags.timeline)) opened.timelines.push_back(&timeline);
-  }
+  ETCDD_ASSIGN_OR_RETURN(opened.catalog, replay::ReadSteadyCatalog(*opened.store, scope));
+  const Timelines all = replay::TimelinesNamed(opened.catalog, "");
+  opened.timelines = replay::TimelinesNamed(opened.catalog, flags.timeline);
   if (flags.timeline.empty() || opened.timelines.size() == 1) return opened;
   return absl::NotFoundError(absl::StrCat(
       "--timeline \"", ForTerminal(flags.timeline), "\" must name one timeline of ",
@@ -103,13 +103,13 @@ absl::StatusOr<RecoveryTarget> RecoveryTargetOf(const RecoveryTargetFlags& flags
   return RecoveryTarget::OfTime(time);
 }
 
-absl::StatusOr<const Timeline*> ChooseTimeline(const OpenedArchive& opened,
-                                               const RecoveryTarget& target, absl::Time now) {
-  auto chosen = replay::ChooseTimeline(opened.timelines, target, now);
+absl::StatusOr<replay::RecoveryPlan> PlanRecovery(const OpenedArchive& opened,
+                                                  const replay::RecoveryRequest& request) {
+  auto chosen = replay::PlanRecovery(opened.catalog, request);
   if (!absl::IsFailedPrecondition(chosen.status())) return chosen;
-  return absl::FailedPreconditionError(
-      absl::StrCat(chosen.status().message(), ":",
-                   TimelineLines(*opened.store, replay::TimelinesMeant(opened.timelines, target))));
+  return absl::FailedPreconditionError(absl::StrCat(
+      chosen.status().message(), ":",
+      TimelineLines(*opened.store, replay::TimelinesMeant(opened.timelines, request.target))));
 }
 
 std::string KeysText(objects::ObjectStore& store, const Timeline& timeline) {

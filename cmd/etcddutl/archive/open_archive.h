@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "server/backup/archive/catalog.h"
 #include "server/backup/objects/object_store.h"
+#include "server/backup/replay/recovery_plan.h"
 #include "server/backup/replay/recovery_target.h"
 #include "server/backup/replay/timeline_choice.h"
 
@@ -30,7 +31,9 @@ struct OpenedArchive {
 };
 
 // NotFound: --timeline names none. The result may have no timelines.
-absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags);
+absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags,
+                                          const archive::ListingScope& scope = {
+                                              .folder_names_max = 50'000});
 // NotFound if it has none.
 absl::Status CheckNotEmpty(const OpenedArchive& archive);
 // Lines that name the first few foreign files, and count the others.
@@ -49,10 +52,9 @@ absl::StatusOr<replay::RecoveryTarget> RecoveryTargetOf(const RecoveryTargetFlag
                                                         absl::Time now);
 
 using replay::ChooseTimeline;
-// The same. If several timelines may be meant, the error has their TimelineLines.
-absl::StatusOr<const archive::Timeline*> ChooseTimeline(const OpenedArchive& opened,
-                                                        const replay::RecoveryTarget& target,
-                                                        absl::Time now);
+// As replay::PlanRecovery. If several timelines may be meant, the error has their TimelineLines.
+absl::StatusOr<replay::RecoveryPlan> PlanRecovery(const OpenedArchive& opened,
+                                                  const replay::RecoveryRequest& request);
 // "12 keys", or why that is not known, such as a wrong key file. Reads one file.
 std::string KeysText(objects::ObjectStore& store, const archive::Timeline& timeline);
 // A new line for each, with its name, keys and times. Reads one file of each.

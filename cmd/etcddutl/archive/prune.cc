@@ -12,6 +12,7 @@
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/archive/expiry.h"
 #include "server/backup/replay/base_load.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::utl {
@@ -54,9 +55,9 @@ absl::StatusOr<std::vector<Deletion>> PlanExpired(const BackupFlags& flags,
     const absl::Time limit = now - flags.retention.value_or(archive::RecordedRetention(*timeline));
     ETCDD_ASSIGN_OR_RETURN(const archive::Chain* kept, KeptChain(*opened.store, *timeline, limit));
     if (kept == nullptr) continue;
-    for (const Timeline* ancestor : archive::SupersededAncestors(opened.catalog, *timeline)) {
-      const absl::Duration retention = archive::RecordedRetention(*ancestor);
-      if (is_named || timeline->id.began > now - retention) break;
+    for (const Timeline* ancestor :
+         archive::ExpiredAncestors(opened.catalog, *timeline, now - timeline->id.began)) {
+      if (is_named) break;
       if (std::ranges::find(plan, ancestor, &Deletion::timeline) != plan.end()) continue;
       plan.push_back(WholeTimeline(*ancestor));
     }
@@ -120,13 +121,23 @@ std::string OtherHistoriesText(const OpenedArchive& opened) {
 }  // namespace
 
 absl::Status BackupPrune(const BackupFlags& flags, const std::string& form) {
+  if (flags.accept_loss) return BackupAcceptLoss(flags, form);
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
-  ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
+  ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened,
+                         OpenArchive(flags.archive, archive::kAllNames));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
   ETCDD_ASSIGN_OR_RETURN(const std::vector<Deletion> plan, Plan(flags, opened));
   for (const Deletion& deletion : plan) {
     for (const std::string& name : deletion.names) {
       if (!flags.dry_run) ETCDD_RETURN_IF_ERROR(opened.store->Delete(name));
+    }
+    if (!flags.dry_run && deletion.kept != nullptr) {
+      const absl::Status marked =
+          archive::WriteRetentionMark(*opened.store, *deletion.timeline, *deletion.kept);
+      if (!marked.ok()) {
+        ETCDD_LOG(kWarn, "failed to record the deletion; doctor may report it as a gap",
+                  {base::LogField(marked)});
+      }
     }
     if (!is_json) std::fputs(DeletionText(deletion, flags.dry_run).c_str(), stdout);
   }

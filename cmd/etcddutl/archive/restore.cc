@@ -181,7 +181,11 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(request.target, RecoveryTargetOf(flags.target, clock.Wall()));
   ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
-  ETCDD_ASSIGN_OR_RETURN(request.timeline, ChooseTimeline(opened, request.target, clock.Wall()));
+  ETCDD_ASSIGN_OR_RETURN(
+      const replay::RecoveryPlan plan,
+      PlanRecovery(opened, {flags.archive.timeline, request.target, clock.Wall()}));
+  request.timeline = plan.timeline;
+  request.target = plan.target;
   ETCDD_ASSIGN_OR_RETURN(request.raise_to, RaisedRevision(flags, opened.catalog));
   Work work(opened.store.get(), "restoring");
   std::string aside;
@@ -189,7 +193,10 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
                          flags.to_file.empty() ? MakeDataDir(request, work.place(), &aside)
                                                : MakeBackupFile(request, work.place()));
   work.WipeBar();
-  const std::vector<std::string> warnings = WarningsOf(request, opened, rebuilt);
+  std::vector<std::string> warnings = WarningsOf(request, opened, rebuilt);
+  for (const std::string& text : {plan.shortfall, plan.left_behind}) {
+    if (!text.empty()) warnings.push_back(text);
+  }
   for (const std::string& warning : warnings) {
     std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
   }

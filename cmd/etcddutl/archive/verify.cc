@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/archive/work.h"
+#include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/replay/check_files.h"
 #include "server/base/status_macros.h"
@@ -56,6 +57,18 @@ absl::Status RestoreChains(const BackupFlags& flags, objects::ObjectStore* store
   return absl::OkStatus();
 }
 
+// What `backup restore` with the same flags would meet. A refusal counts for the newest timeline.
+void AddPlan(const BackupFlags& flags, const OpenedArchive& opened,
+             const archive::Timeline& timeline, Findings* findings) {
+  const auto plan = replay::PlanRecovery(
+      opened.catalog, {.timeline = flags.archive.timeline, .now = ThisMachine().clock->Wall()});
+  if (&timeline != (plan.ok() ? plan->timeline : opened.timelines.back())) return;
+  if (plan.ok() && !plan->left_behind.empty()) findings->notes.push_back(plan->left_behind);
+  if (!findings->problems.empty()) return;  // they name the files
+  if (!plan.ok()) return findings->AddProblem(plan.status());
+  if (plan->has_lost_files) findings->problems.push_back(plan->gap);
+}
+
 absl::StatusOr<Findings> Examine(const BackupFlags& flags, const OpenedArchive& opened,
                                  const archive::Timeline& timeline) {
   Findings findings;
@@ -75,6 +88,7 @@ absl::StatusOr<Findings> Examine(const BackupFlags& flags, const OpenedArchive& 
         .push_back("the base is missing, or still on its way: nothing can be restored");
   }
   ETCDD_RETURN_IF_ERROR(RestoreChains(flags, opened.store.get(), timeline, &findings));
+  AddPlan(flags, opened, timeline, &findings);
   return findings;
 }
 

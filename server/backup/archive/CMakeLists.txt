@@ -1,9 +1,9 @@
 # Targets of server/backup/archive/; see README.md there.
 etcdd_library(NAME etcdd_archive
   SOURCES base_file.cc catalog.cc chain_reader.cc expiry.cc header.cc local_record.cc
-    log_file.cc names.cc origin.cc state_hash.cc zstd_stream.cc
+    listing.cc log_file.cc names.cc origin.cc state_hash.cc zstd_stream.cc
   HEADERS base_file.h catalog.h chain_reader.h expiry.h header.h local_record.h log_file.h
-    name_fields.h names.h origin.h state_hash.h zstd_stream.h
+    listing.h name_fields.h names.h origin.h state_hash.h zstd_stream.h
   DEPENDS etcdd_base etcdd_membership etcdd_mvcc etcdd_objects etcdd_raft
   PRIVATE_DEPENDS etcdd_apply_wire PkgConfig::libzstd)
 
@@ -12,11 +12,12 @@ etcdd_library(NAME etcdd_shipping
     shipping/marks.cc shipping/merger.cc shipping/restore_test_run.cc shipping/retention.cc
     shipping/wal_archiver.cc shipping/member_source.cc shipping/resume_point_finder.cc
     shipping/encryption_check.cc shipping/file_checker.cc shipping/log_upload.cc
-    shipping/earlier_log.cc shipping/timeline_decision.cc
+    shipping/earlier_log.cc shipping/timeline_decision.cc shipping/recovery_check.cc
   HEADERS shipping/archiver.h shipping/base_upload.h shipping/context.h
     shipping/backup_scheduler.h shipping/encryption_check.h shipping/file_checker.h
     shipping/earlier_log.h shipping/log_upload.h shipping/timeline_decision.h
+    shipping/recovery_check.h
     shipping/marks.h shipping/member_source.h shipping/merger.h shipping/restore_test_run.h
     shipping/retention.h shipping/wal_archiver.h shipping/source.h shipping/resume_point_finder.h
   DEPENDS etcdd_archive etcdd_backup_stream etcdd_member
-  PRIVATE_DEPENDS etcdd_wal)
+  PRIVATE_DEPENDS etcdd_replay etcdd_wal)

@@ -62,7 +62,7 @@ Chain MakeChain(const Generation& generation, const File& base) {
   chain.end = base.end;
   for (const File& log : generation.logs) {
     if (log.end.index <= chain.end.index) continue;
-    if (log.previous_index > chain.end.index) break;
+    if (log.previous_index > chain.end.index && log.previous_index >= generation.listed_from) break;
     if (log.previous_index == chain.end.index && log.previous_digest != chain.end.digest) break;
     Advance(chain.end, log.end);
     chain.log_bytes += log.bytes;
@@ -125,6 +125,9 @@ Timeline MakeTimeline(std::map<std::string, Generation> generations,
         ++timeline.files;
         timeline.stored_bytes += file.stored_bytes;
         timeline.last_seen = std::max(timeline.last_seen, file.end.time);
+        if (file.IsRetentionMark()) {
+          timeline.given_up_before = std::max(timeline.given_up_before, file.end.index);
+        }
         if (file.kind == FileKind::kClockStep) {
           timeline.clock_steps.push_back(file);  // it is written before its entries
           continue;
@@ -153,7 +156,10 @@ Timeline MakeTimeline(std::map<std::string, Generation> generations,
 
 // What the beginning of `child` says about the end of its parent.
 void Relate(Timeline& parent, Timeline& child, const Origin& origin) {
-  if (!parent.IsSupersededBy(origin)) return;
+  // A forced member may have had writes that never reached the parent, also if it was moved.
+  const bool is_forced = origin.parent == parent.id && child.cause == Cause::kForced &&
+                         parent.last_seen <= origin.parent_end_time;
+  if (!is_forced && !parent.IsSupersededBy(origin)) return;
   // A clock that contradicts the whole parent says nothing about single entries of it.
   if (origin.reason == Origin::Reason::kClock && parent.id.began < child.id.began) {
     File& step = parent.clock_steps.emplace_back();
@@ -161,8 +167,9 @@ void Relate(Timeline& parent, Timeline& child, const Origin& origin) {
     step.end = parent.newest;
     step.stepped_to = child.id.began;
   }
-  if (origin.reason != Origin::Reason::kGap) return;
-  if (!child.spans.empty()) {
+  if (!is_forced && origin.reason != Origin::Reason::kGap) return;
+  if (!child.spans.empty() &&
+      (!is_forced || child.spans.front().first.revision > parent.newest.revision)) {
     child.gaps.insert(child.gaps.begin(),
                       {parent.newest, child.spans.front().first, Gap::Kind::kNotShipped});
   }
@@ -222,7 +229,8 @@ bool Catalog::IsSuperseded(const Timeline& timeline) const {
   });
 }
 
-Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing) {
+Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing,
+                    const std::map<std::string, uint64_t>& listed_from) {
   Catalog catalog;
   std::map<std::string, std::map<std::string, Generation>> folders;
   for (const objects::ObjectInfo& object : listing) {
@@ -241,7 +249,14 @@ Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing) {
   }
   std::vector<Timeline>& timelines = catalog.timelines;
   for (auto& [name, generations] : folders) {
+    for (auto& [prefix, generation] : generations) {
+      const auto log = listed_from.find(LogPrefix(generation.id));
+      if (log != listed_from.end()) generation.listed_from = log->second;
+    }
     timelines.push_back(MakeTimeline(std::move(generations), catalog.origins));
+    const auto large = listed_from.lower_bound(name);
+    timelines.back().has_unlisted_files =
+        large != listed_from.end() && large->first.starts_with(name);
   }
   for (Timeline& child : timelines) {
     if (child.origins.empty()) continue;
@@ -257,9 +272,24 @@ Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing) {
   return catalog;
 }
 
-absl::StatusOr<Catalog> ReadCatalog(objects::ObjectStore& store, std::string_view prefix) {
-  ETCDD_ASSIGN_OR_RETURN(const auto listing, store.List(prefix));
-  return MakeCatalog(listing);
+Catalog MakeCatalogWithout(Listing listing, const std::set<std::string>& damaged) {
+  std::erase_if(listing.names, [&](const auto& one) { return damaged.contains(one.name); });
+  // A base also stands for the unlisted log after it, which the earlier bases need too.
+  for (const std::string& name : damaged) {
+    const File file = ParseName(name).value_or(File());
+    const auto log = listing.listed_from.find(LogPrefix(file.generation));
+    if (log == listing.listed_from.end() || file.end.index >= log->second) continue;
+    const std::string bases = file.generation.Prefix() + "base/";
+    std::erase_if(listing.names, [&](const objects::ObjectInfo& one) {
+      return file.kind == FileKind::kBase && one.name.starts_with(bases) && one.name < name;
+    });
+  }
+  return MakeCatalog(listing.names, listing.listed_from);
+}
+
+absl::StatusOr<Catalog> ReadCatalog(objects::ObjectStore& store, const ListingScope& scope) {
+  ETCDD_ASSIGN_OR_RETURN(const Listing listing, ListArchive(store, scope));
+  return MakeCatalog(listing.names, listing.listed_from);
 }
 
 }  // namespace etcdd::archive

@@ -11,12 +11,15 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <optional>
-#include <string_view>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "server/backup/archive/listing.h"
 #include "server/backup/archive/names.h"
 #include "server/backup/archive/origin.h"
 #include "server/backup/objects/object_store.h"
@@ -43,6 +46,9 @@ struct Generation {
   std::vector<File> proofs;
   std::vector<File> heartbeats;
   std::vector<File> clock_steps;
+  // Log files that end before this index may be in the store and not in the lists (listing.h).
+  // Chains count them as present.
+  uint64_t listed_from = 0;
 
   // In an order of deletion that leaves no chain with a hole.
   std::array<const std::vector<File>*, 7> Lists() const {
@@ -89,7 +95,8 @@ struct Timeline {
   std::vector<Generation> generations;  // oldest first, and so are the next three
   std::vector<Chain> chains;
   std::vector<Span> spans;
-  // Also the one before a timeline that began with Cause::kGap, if the archive has its parent.
+  // Also the one before a timeline that began with a gap or by force, if the archive has its
+  // parent.
   std::vector<Gap> gaps;
   Position newest;  // of any file; its revision is the highest that a name tells
   absl::Time last_seen = absl::UnixEpoch();  // the latest time of any file, heartbeats included
@@ -98,6 +105,8 @@ struct Timeline {
   std::optional<File> last_proof;
   uint64_t files = 0;  // origin records included
   uint64_t stored_bytes = 0;
+  bool has_unlisted_files = false;  // the two numbers above lack them
+  uint64_t given_up_before = 0;     // the index of the last retention mark
 
   // Requires: `file` is of this timeline.
   const Generation& GenerationOf(const File& file) const;
@@ -119,8 +128,11 @@ struct Catalog {
   bool IsSuperseded(const Timeline& timeline) const;
 };
 
-Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing);
-// Of the names that begin with `prefix`. Fails as the listing does.
-absl::StatusOr<Catalog> ReadCatalog(objects::ObjectStore& store, std::string_view prefix = "");
+Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing,
+                    const std::map<std::string, uint64_t>& listed_from = {});
+// As if the files with these names were gone.
+Catalog MakeCatalogWithout(Listing listing, const std::set<std::string>& damaged);
+// Fails as the listing does.
+absl::StatusOr<Catalog> ReadCatalog(objects::ObjectStore& store, const ListingScope& scope = {});
 
 }  // namespace etcdd::archive

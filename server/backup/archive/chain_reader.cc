@@ -11,6 +11,8 @@ namespace {
 
 // A merged file may itself be merged while a reader looks for it.
 constexpr int kListingsPerFileMax = 3;
+// A merged file sorts after its parts. These names reach one that was merged twice.
+constexpr size_t kListedNames = 3900;
 
 }  // namespace
 
@@ -81,11 +83,32 @@ absl::StatusOr<std::vector<ArchivedEntry>> ChainReader::ReadFrom(const File& fil
 }
 
 absl::Status ChainReader::ListAgain() {
-  ETCDD_ASSIGN_OR_RETURN(
-      const auto listing,
-      store_->ListAfter(LogPrefix(generation_.id), LogNamesFrom(generation_.id, index_)));
+  ETCDD_ASSIGN_OR_RETURN(const auto listing,
+                         store_->ListFirst(LogPrefix(generation_.id),
+                                           LogNamesFrom(generation_.id, index_ + 1), kListedNames));
   Catalog catalog = MakeCatalog(listing);
   if (!catalog.timelines.empty()) generation_ = std::move(catalog.timelines[0].generations[0]);
+  return absl::OkStatus();
+}
+
+absl::Status ReadUnlistedLog(objects::ObjectStore& store, const Timeline& timeline,
+                             const File& base,
+                             absl::FunctionRef<absl::Status(uint64_t more_bytes)> progress) {
+  const Generation& generation = timeline.GenerationOf(base);
+  if (base.end.index >= generation.listed_from) return absl::OkStatus();
+  Chain chain;
+  chain.base = base;
+  chain.end.index = generation.listed_from;
+  for (const File& next : generation.bases) {
+    if (next.end.index > base.end.index)
+      chain.end.index = std::min(chain.end.index, next.end.index);
+  }
+  for (ChainReader reader(&store, timeline, chain); reader.index() < chain.end.index;) {
+    ETCDD_ASSIGN_OR_RETURN(const auto entries, reader.Next());
+    uint64_t bytes = 0;
+    for (const ArchivedEntry& one : entries) bytes += one.entry.data.size();
+    ETCDD_RETURN_IF_ERROR(progress(bytes));
+  }
   return absl::OkStatus();
 }
 

@@ -1,8 +1,8 @@
 #pragma once
 
 // The entries behind a base, each once and in order, a file at a time. It gives only entries whose
-// digests continue the base's. When a file has gone, as it does after a merge, it lists the
-// generation again. When one is damaged, it takes another that holds the same entries.
+// digests continue the base's. When a file is not listed, or has gone after a merge, it lists the
+// next names. When one is damaged, it takes another that holds the same entries.
 //
 // Used by one thread at a time; blocks on the store.
 
@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/backup/archive/catalog.h"
@@ -49,5 +50,11 @@ class ChainReader {
   std::set<std::string> tried_;  // for the next entry
   std::vector<absl::Status> bypassed_;
 };
+
+// Reads the log from `base` to the next base, if the catalog does not list it. Fails as
+// ChainReader::Next and `progress` do.
+absl::Status ReadUnlistedLog(objects::ObjectStore& store, const Timeline& timeline,
+                             const File& base,
+                             absl::FunctionRef<absl::Status(uint64_t more_bytes)> progress);
 
 }  // namespace etcdd::archive

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "server/backup/archive/header.h"
+
 namespace etcdd::archive {
 
 std::vector<File> FilesBefore(const Timeline& timeline, const Chain& kept) {
@@ -25,6 +27,7 @@ std::vector<File> ReplacedHeartbeats(const Timeline& timeline) {
   for (const Generation& generation : timeline.generations) {
     const std::vector<File>& all = generation.heartbeats;
     for (size_t i = 1; i < all.size(); ++i) {
+      if (all[i - 1].IsRetentionMark()) continue;
       const Position& earlier = all[i - 1].end;
       if (earlier.index == all[i].end.index && earlier.digest == all[i].end.digest) {
         files.push_back(all[i - 1]);
@@ -46,6 +49,61 @@ std::vector<const Timeline*> SupersededAncestors(const Catalog& catalog, const T
   return {found.rbegin(), found.rend() - 1};
 }
 
+std::vector<const Timeline*> ExpiredAncestors(const Catalog& catalog, const Timeline& timeline,
+                                              absl::Duration age) {
+  std::vector<const Timeline*> expired;
+  // If one stays, so do its successors: they hold the link to it.
+  for (const Timeline* ancestor : SupersededAncestors(catalog, timeline)) {
+    const Origin* left = LeftBehindBy(catalog, *ancestor);
+    if (left != nullptr && left->reason == Origin::Reason::kForced) break;
+    if (RecordedRetention(*ancestor) > age) break;
+    expired.push_back(ancestor);
+    if (ancestor->has_unlisted_files) break;
+  }
+  return expired;
+}
+
+const Origin* LeftBehindBy(const Catalog& catalog, const Timeline& parent) {
+  const Origin* found = nullptr;
+  for (const Origin& child : catalog.origins) {
+    if (!parent.IsSupersededBy(child) || child.branch_index >= parent.newest.index) continue;
+    if (child.AcceptsLoss()) return nullptr;
+    if (child.reason == Origin::Reason::kForced ||
+        (child.reason == Origin::Reason::kRestore && found == nullptr)) {
+      found = &child;
+    }
+  }
+  return found;
+}
+
+std::vector<Origin> AcceptingOrigins(const Catalog& catalog, const Timeline& timeline) {
+  std::vector<const Timeline*> history = SupersededAncestors(catalog, timeline);
+  history.push_back(&timeline);
+  std::vector<Origin> records;
+  for (const Timeline* child : history) {
+    if (child->origins.empty()) continue;
+    Origin record = child->origins.front();
+    const Timeline* parent = record.parent.has_value() ? catalog.Find(*record.parent) : nullptr;
+    if (parent == nullptr || record.IsBesideParent()) continue;
+    if (catalog.IsSuperseded(*parent) && LeftBehindBy(catalog, *parent) == nullptr) continue;
+    record.parent_end_index = parent->newest.index;
+    record.parent_end_time = parent->last_seen;
+    record.tag = 0;
+    records.push_back(record);
+  }
+  return records;
+}
+
+absl::Status WriteRetentionMark(objects::ObjectStore& store, const Timeline& timeline,
+                                const Chain& kept) {
+  if (timeline.given_up_before >= kept.base.end.index) return absl::OkStatus();
+  File mark;
+  mark.kind = FileKind::kHeartbeat;
+  mark.generation = kept.base.generation;
+  mark.end = kept.base.end;
+  return store.Put(mark.Name(), EncodeHeader(mark, {}));
+}
+
 absl::Duration RecordedRetention(const Timeline& timeline) {
   if (timeline.origins.empty()) return absl::InfiniteDuration();
   return std::ranges::max(timeline.origins, {}, &Origin::retention).retention;
@@ -58,6 +116,7 @@ std::vector<std::string> NamesOf(const Timeline& timeline) {
       for (const File& file : *generation.Lists()[list]) names.push_back(file.Name());
     }
   }
+  if (timeline.has_unlisted_files) return names;
   for (const Origin& origin : timeline.origins) names.push_back(origin.Name());
   return names;
 }

@@ -21,9 +21,21 @@ std::vector<File> ReplacedHeartbeats(const Timeline& timeline);
 
 // The timelines whose place `timeline` has taken, directly or through others; the oldest first.
 std::vector<const Timeline*> SupersededAncestors(const Catalog& catalog, const Timeline& timeline);
+// Those that may be deleted once `timeline` has this age.
+std::vector<const Timeline*> ExpiredAncestors(const Catalog& catalog, const Timeline& timeline,
+                                              absl::Duration age);
+// The record of a forced or restored cluster that lacks the last entries of `parent`. Null if there
+// is none, or an operator has accepted the loss.
+const Origin* LeftBehindBy(const Catalog& catalog, const Timeline& parent);
+// The records with which an operator accepts those losses in the history of `timeline`. They also
+// supersede a parent whose cluster has written again.
+std::vector<Origin> AcceptingOrigins(const Catalog& catalog, const Timeline& timeline);
+// Records that the moments before `kept` are given up, so that their absence is no loss. Blocks.
+absl::Status WriteRetentionMark(objects::ObjectStore& store, const Timeline& timeline,
+                                const Chain& kept);
 // The longest --backup-retention that its writers have recorded; infinite if they recorded none.
 absl::Duration RecordedRetention(const Timeline& timeline);
-// The names of all its files.
+// The names of its listed files. The origins, which tell when it expires, only if those are all.
 std::vector<std::string> NamesOf(const Timeline& timeline);
 
 }  // namespace etcdd::archive

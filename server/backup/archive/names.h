@@ -95,6 +95,8 @@ struct File {
 
   // Of a proof: the files were read, and not replayed.
   bool IsOnlyRead() const { return tag == 0; }
+  // A heartbeat at a base's position: retention or an operator has given up all moments before it.
+  bool IsRetentionMark() const { return kind == FileKind::kHeartbeat && tag == 0; }
   // Names of one kind and generation sort by `end.index`.
   std::string Name() const;
   friend bool operator==(const File&, const File&) = default;

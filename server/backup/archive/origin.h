@@ -51,6 +51,8 @@ struct Origin {
   std::string Name() const;
   // Whether the parent's cluster may still run beside this one, whatever the archive shows.
   bool IsBesideParent() const { return reason == Reason::kCopy || reason == Reason::kFork; }
+  // An operator has given up the parent's entries after the branch.
+  bool AcceptsLoss() const { return tag == 0; }
   friend bool operator==(const Origin&, const Origin&) = default;
 };
 

@@ -55,10 +55,10 @@ class DetachedStore final : public ObjectStore {
     return Run([store = store_, access] { return store->Check(access); });
   }
 
-  absl::StatusOr<std::vector<ObjectInfo>> ListAfter(std::string_view prefix,
-                                                    std::string_view after) override {
-    return Run([store = store_, begin = std::string(prefix), last = std::string(after)] {
-      return store->ListAfter(begin, last);
+  absl::StatusOr<std::vector<ObjectInfo>> ListFirst(std::string_view prefix, std::string_view after,
+                                                    size_t enough) override {
+    return Run([store = store_, begin = std::string(prefix), last = std::string(after), enough] {
+      return store->ListFirst(begin, last, enough);
     });
   }
 

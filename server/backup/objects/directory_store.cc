@@ -27,8 +27,10 @@ constexpr int kCannotSyncErrors[] = {EINVAL, EBADF, ENOSYS, EOPNOTSUPP};
 class DirectoryStore final : public ObjectStore {
  public:
   DirectoryStore(std::string path, std::shared_ptr<base::FileSystem> fs,
-                 std::shared_ptr<const base::Clock> clock, std::unique_ptr<base::Random> random)
+                 std::shared_ptr<const base::Clock> clock, std::unique_ptr<base::Random> random,
+                 bool must_exist)
       : root_(std::move(path)),
+        must_exist_(must_exist),
         unfinished_(base::JoinPath(root_, ".unfinished")),
         fs_(std::move(fs)),
         clock_(std::move(clock)),
@@ -40,10 +42,10 @@ class DirectoryStore final : public ObjectStore {
     return probe->Append("probe");
   }
 
-  absl::StatusOr<std::vector<ObjectInfo>> ListAfter(std::string_view prefix,
-                                                    std::string_view after) override {
+  absl::StatusOr<std::vector<ObjectInfo>> ListFirst(std::string_view prefix, std::string_view after,
+                                                    size_t enough) override {
     ETCDD_RETURN_IF_ERROR(CheckPresent());
-    Listing listing{.prefix = prefix, .after = after, .found = {}};
+    Listing listing{.prefix = prefix, .after = after, .enough = enough, .found = {}, .last = {}};
     const auto names = fs_->List(root_);
     ETCDD_RETURN_IF_ERROR(Explain(names.status()));
     ETCDD_RETURN_IF_ERROR(Explain(Collect("", *names, 0, &listing)));
@@ -108,7 +110,9 @@ class DirectoryStore final : public ObjectStore {
   struct Listing {
     std::string_view prefix;
     std::string_view after;
+    size_t enough;
     std::vector<ObjectInfo> found;
+    std::string last;  // the greatest name found
   };
 
   class Reader final : public ObjectReader {
@@ -220,6 +224,13 @@ class DirectoryStore final : public ObjectStore {
     return absl::OkStatus();
   }
 
+  // A copy of a store may lack `unfinished_`, and a bare mount point may hold a file.
+  bool HasFolder(const std::vector<std::string>& names) {
+    return std::ranges::any_of(names, [this](const std::string& name) {
+      return name[0] != '.' && name != "lost+found" && fs_->List(base::JoinPath(root_, name)).ok();
+    });
+  }
+
   absl::Status CheckPresent() {
     if (cancelled_) return CancelledCall();
     if (fs_->Exists(unfinished_)) {
@@ -228,7 +239,7 @@ class DirectoryStore final : public ObjectStore {
     }
     const auto names = fs_->List(root_);
     if (!absl::IsNotFound(names.status())) ETCDD_RETURN_IF_ERROR(Explain(names.status()));
-    if (marked_) {
+    if (marked_ || (must_exist_ && !(names.ok() && HasFolder(*names)))) {
       return absl::UnavailableError(absl::StrCat(
           "the directory ", Printable(root_),
           " was unmounted, removed or emptied; bring it back, or begin anew with: ", "mkdir -p ",
@@ -243,6 +254,7 @@ class DirectoryStore final : public ObjectStore {
   // Creates the store, unless this object has seen it.
   absl::Status Prepare() {
     if (marked_ || cancelled_) return CheckPresent();
+    if (must_exist_) ETCDD_RETURN_IF_ERROR(CheckPresent());
     std::string existing = unfinished_;
     while (existing != "/" && !fs_->Exists(existing)) existing = base::ParentOf(existing);
     ETCDD_RETURN_IF_ERROR(Explain(fs_->CreateDirs(unfinished_)));
@@ -259,7 +271,7 @@ class DirectoryStore final : public ObjectStore {
                         absl::Hex(random_->Next()));
   }
 
-  // `folder` is empty or ends with a slash, and has these entries.
+  // `folder` is empty or ends with a slash, and has these entries, in the order of their bytes.
   absl::Status Collect(const std::string& folder, const std::vector<std::string>& entries,
                        int depth, Listing* listing) {
     if (depth > kFolderDepthMax) {
@@ -269,6 +281,7 @@ class DirectoryStore final : public ObjectStore {
       if (cancelled_) return CancelledCall();
       const std::string name = folder + entry;
       if (entry[0] == '.' || name == "lost+found") continue;
+      if (listing->found.size() >= listing->enough && name > listing->last) break;
       const std::string below = name + "/";
       const bool fits = name.starts_with(listing->prefix) && name > listing->after;
       const bool may_hold =
@@ -285,12 +298,14 @@ class DirectoryStore final : public ObjectStore {
         ETCDD_RETURN_IF_ERROR(file.status());
         ETCDD_ASSIGN_OR_RETURN(const uint64_t size, (*file)->Size());
         listing->found.push_back({name, size});
+        listing->last = std::max(listing->last, name);
       }
     }
     return absl::OkStatus();
   }
 
   const std::string root_;
+  const bool must_exist_;
   const std::string unfinished_;
   const std::shared_ptr<base::FileSystem> fs_;
   const std::shared_ptr<const base::Clock> clock_;
@@ -306,9 +321,10 @@ class DirectoryStore final : public ObjectStore {
 std::unique_ptr<ObjectStore> NewDirectoryStore(std::string path,
                                                std::shared_ptr<base::FileSystem> fs,
                                                std::shared_ptr<const base::Clock> clock,
-                                               std::unique_ptr<base::Random> random) {
+                                               std::unique_ptr<base::Random> random,
+                                               bool must_exist) {
   return std::make_unique<DirectoryStore>(std::move(path), std::move(fs), std::move(clock),
-                                          std::move(random));
+                                          std::move(random), must_exist);
 }
 
 }  // namespace etcdd::objects

@@ -23,6 +23,7 @@ namespace etcdd::objects {
 std::unique_ptr<ObjectStore> NewDirectoryStore(std::string path,
                                                std::shared_ptr<base::FileSystem> fs,
                                                std::shared_ptr<const base::Clock> clock,
-                                               std::unique_ptr<base::Random> random);
+                                               std::unique_ptr<base::Random> random,
+                                               bool must_exist = false);
 
 }  // namespace etcdd::objects

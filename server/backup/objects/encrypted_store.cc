@@ -269,9 +269,9 @@ class EncryptedStore final : public ObjectStore {
   EncryptedStore(std::unique_ptr<ObjectStore> store, std::optional<EncryptionKey> key)
       : store_(std::move(store)), key_(std::move(key)) {}
 
-  absl::StatusOr<std::vector<ObjectInfo>> ListAfter(std::string_view prefix,
-                                                    std::string_view after) override {
-    ETCDD_ASSIGN_OR_RETURN(auto found, store_->ListAfter(prefix, after));
+  absl::StatusOr<std::vector<ObjectInfo>> ListFirst(std::string_view prefix, std::string_view after,
+                                                    size_t enough) override {
+    ETCDD_ASSIGN_OR_RETURN(auto found, store_->ListFirst(prefix, after, enough));
     if (key_.has_value()) {
       for (ObjectInfo& object : found) object.size = PlainSize(object.size);
     }

@@ -1,5 +1,6 @@
 #include "server/backup/objects/object_store.h"
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "server/backup/objects/messages.h"
@@ -26,6 +27,10 @@ absl::Status ObjectStore::Put(std::string_view name, std::string_view bytes) {
   ETCDD_ASSIGN_OR_RETURN(const auto writer, NewWriter(name));
   ETCDD_RETURN_IF_ERROR(writer->Append(bytes));
   return writer->Commit();
+}
+
+bool IsInColdStorage(const absl::Status& status) {
+  return absl::IsFailedPrecondition(status) && absl::EndsWith(status.message(), kColdStorageRemedy);
 }
 
 absl::Status CheckName(std::string_view name) {

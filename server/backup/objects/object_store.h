@@ -74,11 +74,16 @@ class ObjectStore {
   // to overwrite passes.
   virtual absl::Status Check(Access access) = 0;
 
-  // All objects whose names begin with `prefix` and are greater than `after`, in the order of
-  // their bytes. It is complete or an error: a store that is gone never looks empty. An object that
-  // is written or deleted during the call may be left out.
-  virtual absl::StatusOr<std::vector<ObjectInfo>> ListAfter(std::string_view prefix,
-                                                            std::string_view after) = 0;
+  // The first objects whose names begin with `prefix` and are greater than `after`, in the order of
+  // their bytes: `enough` or more, or else all. It has no hole or is an error: a store that is gone
+  // never looks empty. An object that is written or deleted during the call may be left out.
+  virtual absl::StatusOr<std::vector<ObjectInfo>> ListFirst(std::string_view prefix,
+                                                            std::string_view after,
+                                                            size_t enough) = 0;
+  absl::StatusOr<std::vector<ObjectInfo>> ListAfter(std::string_view prefix,
+                                                    std::string_view after) {
+    return ListFirst(prefix, after, SIZE_MAX);
+  }
   absl::StatusOr<std::vector<ObjectInfo>> List(std::string_view prefix) {
     return ListAfter(prefix, "");
   }
@@ -118,6 +123,10 @@ struct StoreOptions {
   absl::Duration retry_time = absl::Minutes(5);
   // The size of each part of an upload to S3 but the last. An object has at most 10,000 parts.
   size_t part_bytes = size_t{8} << 20;
+  // The store was written before. A directory that holds none is then not mounted, and not new.
+  bool must_exist = false;
+  // For a command that root runs: new files in a directory belong to that directory's owner.
+  bool keeps_owner = false;
 };
 
 // Opens file:///PATH or s3://BUCKET/PREFIX; see docs/reference/backup-stores.md. It reads the
@@ -127,6 +136,10 @@ absl::StatusOr<std::unique_ptr<ObjectStore>> OpenObjectStore(std::string_view ur
 
 // `url` as it may appear in a log: without user, password and parameters. Takes bad URLs, too.
 std::string RedactUrl(std::string_view url);
+
+// Whether a read has failed because the object is in cold storage, such as S3 Glacier.
+inline constexpr char kColdStorageRemedy[] = "; bring the object back from cold storage";
+bool IsInColdStorage(const absl::Status& status);
 
 // InvalidArgument unless `name` can be the name of an object.
 absl::Status CheckName(std::string_view name);

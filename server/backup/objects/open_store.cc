@@ -10,6 +10,7 @@
 #include "server/backup/objects/object_store.h"
 #include "server/backup/objects/s3/s3_store.h"
 #include "server/backup/objects/store_url.h"
+#include "server/base/disk/held_paths.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::objects {
@@ -31,8 +32,12 @@ absl::StatusOr<std::unique_ptr<ObjectStore>> OpenObjectStore(std::string_view ur
   }
   std::unique_ptr<ObjectStore> place;
   if (parsed.kind == StoreUrl::Kind::kDirectory) {
-    place = NewDirectoryStore(parsed.path, base::NewPosixFileSystem(), base::NewSystemClock(),
-                              base::NewSystemRandom());
+    const auto is_held = [root = parsed.path, wanted = options.keeps_owner](std::string_view path) {
+      return wanted && path == root;
+    };
+    place = NewDirectoryStore(parsed.path,
+                              base::NewPosixFileSystem(std::make_shared<base::HeldPaths>(is_held)),
+                              base::NewSystemClock(), base::NewSystemRandom(), options.must_exist);
   } else {
     ETCDD_ASSIGN_OR_RETURN(S3Settings settings, ResolveS3Settings(parsed, Variable));
     place = NewS3Store(std::move(settings), options);

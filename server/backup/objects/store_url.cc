@@ -50,19 +50,28 @@ absl::Status ParseParameters(std::string_view query, StoreUrl* url) {
   while (!query.empty()) {
     std::string_view value = TakeUntil("&", &query);
     const std::string_view name = TakeUntil("=", &value);
-    std::string* const field = name == "endpoint" ? &url->endpoint
-                               : name == "region" ? &url->region
-                               : name == "style"  ? &url->style
-                                                  : nullptr;
+    std::string* const field = name == "endpoint"         ? &url->endpoint
+                               : name == "region"         ? &url->region
+                               : name == "style"          ? &url->style
+                               : name == "sse"            ? &url->sse
+                               : name == "sse-kms-key-id" ? &url->sse_kms_key_id
+                                                          : nullptr;
     if (field == nullptr) {
       return BadUrl(
-          "its parameters can be endpoint, region and style; credentials come from the "
-          "environment");
+          "its parameters can be endpoint, region, style, sse and sse-kms-key-id; credentials come "
+          "from the environment");
     }
     ETCDD_ASSIGN_OR_RETURN(*field, PercentDecode(value));
   }
   if (!url->style.empty() && url->style != "path" && url->style != "virtual") {
     return BadUrl("style must be path or virtual");
+  }
+  const bool uses_kms = url->sse == "aws:kms" || url->sse == "aws:kms:dsse";
+  if (!url->sse.empty() && url->sse != "AES256" && !uses_kms) {
+    return BadUrl("sse must be AES256, aws:kms or aws:kms:dsse");
+  }
+  if (!url->sse_kms_key_id.empty() && (!uses_kms || !IsMadeOf(url->sse_kms_key_id, ":/-_."))) {
+    return BadUrl("sse-kms-key-id needs sse=aws:kms, and must be a key's ID, alias or ARN");
   }
   return absl::OkStatus();
 }

@@ -22,6 +22,8 @@ struct StoreUrl {
   std::string endpoint;
   std::string region;
   std::string style;  // "path" or "virtual"
+  std::string sse;    // server-side encryption
+  std::string sse_kms_key_id;
 
   // Without the parameters.
   std::string Description() const;

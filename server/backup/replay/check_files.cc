@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/backup/archive/chain_reader.h"
 #include "server/backup/archive/header.h"
 #include "server/backup/archive/log_file.h"
 #include "server/backup/archive/state_hash.h"
@@ -58,6 +59,12 @@ absl::StatusOr<std::vector<absl::Status>> CheckFiles(const ReplayOptions& place,
   std::vector<absl::Status> damaged;
   for (const archive::File* file : files) {
     absl::Status status = CheckFile(*place.store, *file, progress);
+    if (status.ok() && file->kind == archive::FileKind::kBase &&
+        file->end.index >= timeline.given_up_before) {
+      status = archive::ReadUnlistedLog(*place.store, timeline, *file,
+                                        [&](uint64_t) { return progress(0); });
+    }
+    if (objects::IsInColdStorage(status) && file->end.index < timeline.given_up_before) continue;
     if (status.ok() || absl::IsNotFound(status)) continue;
     if (!absl::IsDataLoss(status)) return status;
     damaged.push_back(std::move(status));
@@ -68,7 +75,8 @@ absl::StatusOr<std::vector<absl::Status>> CheckFiles(const ReplayOptions& place,
 std::vector<absl::Status> FindMissingFiles(const archive::Timeline& timeline) {
   std::vector<absl::Status> missing;
   for (const archive::Gap& gap : timeline.gaps) {
-    if (gap.kind == archive::Gap::Kind::kFilesMissing) {
+    if (gap.kind == archive::Gap::Kind::kFilesMissing &&
+        gap.before.index > timeline.given_up_before) {
       missing.push_back(absl::DataLossError(GapText(timeline, gap)));
     }
   }
@@ -85,9 +93,12 @@ std::vector<absl::Status> FindMissingFiles(const archive::Timeline& timeline) {
   return missing;
 }
 
-absl::StatusOr<archive::Catalog> ReadSteadyCatalog(objects::ObjectStore& store) {
+absl::StatusOr<archive::Catalog> ReadSteadyCatalog(objects::ObjectStore& store,
+                                                   const archive::ListingScope& scope,
+                                                   const std::set<std::string>& damaged) {
   for (int listings = 1;; ++listings) {
-    ETCDD_ASSIGN_OR_RETURN(archive::Catalog catalog, archive::ReadCatalog(store));
+    ETCDD_ASSIGN_OR_RETURN(archive::Listing listing, archive::ListArchive(store, scope));
+    archive::Catalog catalog = archive::MakeCatalogWithout(std::move(listing), damaged);
     const bool is_whole =
         std::all_of(catalog.timelines.begin(), catalog.timelines.end(),
                     [](const archive::Timeline& one) { return FindMissingFiles(one).empty(); });

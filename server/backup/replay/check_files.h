@@ -2,6 +2,8 @@
 
 // Reads every file of an archive's timelines to its end, without a replay. Blocks.
 
+#include <set>
+#include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -16,11 +18,13 @@ namespace etcdd::replay {
 absl::StatusOr<std::vector<absl::Status>> CheckFiles(const ReplayOptions& place,
                                                      const archive::Timeline& timeline);
 
-// One error for each place where the names show that a file is missing.
+// One error for each place where the names show that a file is missing, and is not given up.
 std::vector<absl::Status> FindMissingFiles(const archive::Timeline& timeline);
 
 // A listing may leave out both a merged file and its parts. So this lists again, a few times, while
-// files seem to be missing.
-absl::StatusOr<archive::Catalog> ReadSteadyCatalog(objects::ObjectStore& store);
+// files seem to be missing. The result lacks the `damaged` files.
+absl::StatusOr<archive::Catalog> ReadSteadyCatalog(objects::ObjectStore& store,
+                                                   const archive::ListingScope& scope = {},
+                                                   const std::set<std::string>& damaged = {});
 
 }  // namespace etcdd::replay

@@ -126,6 +126,7 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
   vitals.set_disk_is_stalled(server_->disk().Stall().has_value());
   if (request.samples()) vitals.mutable_samples()->Add(samples_.begin(), samples_.end());
   vitals.set_time_ms(absl::ToUnixMillis(server_->clock().Wall()));
+  if (request.check_backup()) host_.check_backup();
   host_.add_vitals(&vitals);
   base::Conditions found;
   own_conditions_.Report(&found);

@@ -44,6 +44,7 @@ class Overview {
     std::function<void(v1::Vitals*)> add_vitals = [](v1::Vitals*) {};
     std::function<void(base::Conditions*)> report = [](base::Conditions*) {};
     bool compacts_by_itself = false;
+    std::function<void()> check_backup = [] {};
   };
   using Answered = absl::AnyInvocable<void(absl::Status, v1::OverviewResponse)>;
 

@@ -94,6 +94,7 @@ class Accidents {
     site_.RunFor(kSettle);
     if (!AwaitGreen()) return;
     CheckNothingIsLost(site_, *live_);
+    CheckDryRuns(site_, *live_);
     CheckRestoresAreRight(site_);
   }
 
@@ -129,6 +130,7 @@ class Accidents {
   void Force() {
     site_.Note("forced cluster", live_);
     EndLive();
+    Deployment* const old = live_;
     SimMember& survivor = live_->cluster->member(0);
     if (survivor.life() == 0) return Continue(site_.NewDeployment(1));
     Deployment* const forced = site_.NewDeployment(1);
@@ -143,6 +145,18 @@ class Accidents {
     // As the manual says, the flag stays until the backup has begun its timeline.
     AwaitGreen();
     member.settings().flags.force_new_cluster = false;
+    if (old->archivers.size() == 3 && OneIn(2)) OldSiteReturns(old);
+  }
+
+  // The other two members still have a quorum.
+  void OldSiteReturns(Deployment* old) {
+    site_.Note("old site returns", old);
+    for (const int index : {1, 2}) old->cluster->Start(&old->cluster->member(index));
+    site_.RunFor(absl::Seconds(100));
+    if (live_->archivers[0]->status().dry_run.other_cluster.empty())
+      site_.Fail("two live clusters are not reported");
+    if (IsGreen(*old)) CheckNothingIsLost(site_, *old);
+    site_.End(old);
   }
 
   void Continue(Deployment* next) {

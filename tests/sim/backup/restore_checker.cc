@@ -192,4 +192,26 @@ void CheckNothingIsLost(Site& site, const Deployment& deployment) {
   }
 }
 
+void CheckDryRuns(Site& site, const Deployment& deployment) {
+  for (SimArchiver* archiver : deployment.archivers) {
+    if (archiver != nullptr) archiver->CheckAgain();
+  }
+  site.RunFor(absl::Seconds(3));
+  RestoreChecker checker(&site);
+  const auto chosen = replay::ChooseTimeline(checker.all(), {}, site.Now());
+  const bool restores = chosen.ok() && site.WriterOf((*chosen)->id) == &deployment &&
+                        checker.Restore(checker.all(), {}).ok();
+  site.trace().Count(restores ? "backup: dry run must pass" : "backup: dry run must fail");
+  for (const SimArchiver* archiver : deployment.archivers) {
+    if (archiver == nullptr) continue;
+    const archive::DryRun run = archiver->status().dry_run;
+    if (run.window.has_value() != restores) {
+      return site.Fail(restores ? "a dry run fails without a cause: " + run.failure
+                                : "a dry run passes, but the cluster would not come back");
+    }
+    if (!run.gap.empty() && !deployment.may_have_loss)
+      return site.Fail("a dry run reports a gap without a cause: " + run.gap);
+  }
+}
+
 }  // namespace etcdd::sim

@@ -17,4 +17,7 @@ bool IsGreen(const Deployment& deployment);
 // reported a loss, that is every write; and they report none without a cause.
 void CheckNothingIsLost(Site& site, const Deployment& deployment);
 
+// Asks each member for a dry run. It must pass exactly if a restore brings this cluster back.
+void CheckDryRuns(Site& site, const Deployment& deployment);
+
 }  // namespace etcdd::sim

@@ -31,6 +31,7 @@ class SimArchiver : public Attachment {
   SimArchiver(Scheduler* scheduler, SimMember* member, Setup setup);
 
   void SetPaused(bool paused) override;
+  void CheckAgain() { archiver_->CheckAgain(); }
   archive::Status status() const { return archiver_->status(); }
 
  private:

@@ -23,7 +23,8 @@ double UnixSeconds(const std::optional<absl::Time>& time) {
 Archiver::Archiver(Context context)
     : context_(WithScaledIntervals(std::move(context))),
       wal_archiver_(&context_, [this] { scheduler_.OnProgress(); }),
-      scheduler_(&context_, &wal_archiver_) {}
+      scheduler_(&context_, &wal_archiver_),
+      recovery_check_(&context_, &wal_archiver_, &scheduler_) {}
 
 void Archiver::Finish(base::Task done) {
   // The caller may be in the middle of a batch, which the WalArchiver has not seen yet.
@@ -58,9 +59,19 @@ Status Archiver::status() const {
     status.archived = tail->position;
   }
   status.lag = wal_archiver_.Lag();
+  const Options& options = context_.options;
+  // A follower learns of an upload at its next listing.
+  status.usual_lag_max = 2 * options.ship_interval +
+                         (status.ships ? absl::ZeroDuration() : options.follower_look_interval);
+  status.retention = options.retention;
+  status.dry_run = recovery_check_.last();
+  status.is_checking = recovery_check_.is_checking();
   status.backlog_bytes = status.lag > absl::ZeroDuration() ? context_.source->held_bytes() : 0;
   if (const Timeline* timeline = scheduler_.timeline()) {
-    if (!timeline->chains.empty()) status.last_base = timeline->chains.back().base.end.time;
+    if (!timeline->chains.empty()) {
+      status.last_base = timeline->chains.back().base.end.time;
+      status.last_base_name = timeline->chains.back().base.Name();
+    }
     if (status.last_base && timeline->spans.back().is_open &&
         timeline->chains.back().base.generation == wal_archiver_.tail()->generation) {
       status.restorable = Span{timeline->spans.back().first, status.archived, /*is_open=*/true};
@@ -75,7 +86,7 @@ Status Archiver::status() const {
   status.store_failure = wal_archiver_.failure();
   status.shipped_bytes = wal_archiver_.shipped_bytes();
   status.failures = wal_archiver_.failures() + scheduler_.failures();
-  status.gaps = wal_archiver_.gaps() + scheduler_.losses();
+  status.gaps = wal_archiver_.gaps() + scheduler_.losses() + recovery_check_.losses();
   return status;
 }
 

@@ -19,6 +19,7 @@
 #include "server/backup/archive/catalog.h"
 #include "server/backup/archive/shipping/backup_scheduler.h"
 #include "server/backup/archive/shipping/context.h"
+#include "server/backup/archive/shipping/recovery_check.h"
 #include "server/backup/archive/shipping/wal_archiver.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
@@ -29,14 +30,19 @@ namespace etcdd::archive {
 struct Status {
   std::string url;  // without credentials
   bool ships = false;
-  std::string timeline;  // empty: not found or begun yet
-  Position archived;     // a follower hears of it a few seconds later
-  absl::Duration lag;    // the age of the oldest applied entry behind `archived`
+  std::string timeline;          // empty: not found or begun yet
+  Position archived;             // a follower hears of it a few seconds later
+  absl::Duration lag;            // the age of the oldest applied entry behind `archived`
+  absl::Duration usual_lag_max;  // while all works
   uint64_t backlog_bytes = 0;
+  absl::Duration retention;
+  DryRun dry_run;
+  bool is_checking = false;  // a newer dry run follows
 
   // Only while it ships.
   std::optional<Span> restorable;  // the newest; nothing: the newest entries have no base
   std::optional<absl::Time> last_base;
+  std::string last_base_name;
   uint64_t stored_bytes = 0;  // of the timeline
   uint64_t damaged_files = 0;
   absl::Status base_failure;
@@ -61,6 +67,7 @@ class Archiver {
   // Options::finish_timeout at the latest.
   void Finish(base::Task done);
 
+  void CheckAgain() { recovery_check_.CheckAgain(); }
   Status status() const;
 
  private:
@@ -69,6 +76,7 @@ class Archiver {
   const Context context_;
   WalArchiver wal_archiver_;
   BackupScheduler scheduler_;
+  RecoveryCheck recovery_check_;
   base::TimerId timer_ = 0;
 };
 

@@ -22,7 +22,14 @@ constexpr absl::Duration kRestPerBusyTick = absl::Seconds(20);
 constexpr absl::Duration kAbandonedAfter = absl::Hours(24);
 constexpr absl::Duration kSweepInterval = absl::Hours(1);
 
+// A full store fails restore tests, each server with another error, and only deletions make room.
+bool MayBeFullStore(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsPermissionDenied(status) ||
+         absl::IsFailedPrecondition(status);
+}
+
 absl::Status DeleteFiles(objects::ObjectStore& store, const std::vector<std::string>& names) {
+  if (names.empty()) return absl::OkStatus();
   for (const std::string& name : names) ETCDD_RETURN_IF_ERROR(store.Delete(name));
   ETCDD_LOG(kInfo, "deleted backups that are older than --backup-retention",
             {{"files", uint64_t{names.size()}}});
@@ -76,7 +83,6 @@ void BackupScheduler::OnProgress() {
     listed_tail_.reset();
     // Other members have written and deleted meanwhile.
     retention_.OnTakeover(wal_archiver_.tail()->position.time);
-    restorable_from_.reset();
     must_check_ = true;
   }
   if (!listed_tail_ || listed_tail_->generation != wal_archiver_.tail()->generation) List();
@@ -96,6 +102,12 @@ bool BackupScheduler::finished() const {
 std::optional<absl::Time> BackupScheduler::last_proof() const {
   if (timeline_ == nullptr || !timeline_->last_proof.has_value()) return proved_at_;
   return std::max(proved_at_.value_or(absl::InfinitePast()), timeline_->last_proof->proved);
+}
+
+std::set<std::string> BackupScheduler::DamagedFiles() const {
+  std::set<std::string> names;
+  for (const auto& [name, damage] : files_.damaged) names.insert(name);
+  return names;
 }
 
 // --- What is due ---------------------------------------------------------------------------------
@@ -153,10 +165,19 @@ bool BackupScheduler::FileCheckIsDue() const {
   return must_check_ || (!is_checked_ && RestoreTestIsDue());
 }
 
-// A store that is full fails uploads and restore tests, and only deletions make room.
+// Each member records its retention in the archive, unless a longer one is there.
+absl::Duration BackupScheduler::ClusterRetention() const {
+  absl::Duration longest = options_.retention;
+  for (const Peer& peer : context_.peers()) {
+    longest = std::max(longest, peer.retention.value_or(RecordedRetention(*timeline_)));
+  }
+  return longest;
+}
+
 std::vector<std::string> BackupScheduler::Expired() {
   if (timeline_ == nullptr || suspects_damage_) return {};
-  if (!proof_failure_.ok() && !absl::IsUnavailable(proof_failure_)) return {};
+  if (!proof_failure_.ok() && !MayBeFullStore(proof_failure_)) return {};
+  retention_.set_period(ClusterRetention());
   return retention_.Expired(*catalog_, *timeline_, files_.whole_bases);
 }
 
@@ -177,22 +198,23 @@ void BackupScheduler::List() {
   context_.Run(
       context_.chores, lifetime_,
       [store = context_.store, prefix = is_alone ? id.Name() + "/" : "",
-       damaged = files_.damaged]() -> absl::StatusOr<Listing> {
-        ETCDD_ASSIGN_OR_RETURN(std::vector<objects::ObjectInfo> names, store->List(prefix));
-        Listing listing{MakeCatalog(names), {}, {}};
-        std::erase_if(names, [&](const objects::ObjectInfo& one) {
-          return damaged.contains(one.name) && listing.damaged.insert(one.name).second;
-        });
-        if (!listing.damaged.empty()) listing.usable = MakeCatalog(names);
-        return listing;
+       damaged = DamagedFiles()]() -> absl::StatusOr<Listed> {
+        ETCDD_ASSIGN_OR_RETURN(Listing listing, ListArchive(*store, {prefix}));
+        Listed listed{MakeCatalog(listing.names, listing.listed_from), {}, {}};
+        for (const objects::ObjectInfo& one : listing.names) {
+          if (damaged.contains(one.name)) listed.damaged.insert(one.name);
+        }
+        if (!listed.damaged.empty())
+          listed.usable = MakeCatalogWithout(std::move(listing), listed.damaged);
+        return listed;
       },
-      [this, tail, jobs = bulk_jobs_](absl::StatusOr<Listing> listing) {
+      [this, tail, jobs = bulk_jobs_](absl::StatusOr<Listed> listing) {
         OnListed(tail, jobs, std::move(listing));
       });
 }
 
 void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
-                               absl::StatusOr<Listing> listing) {
+                               absl::StatusOr<Listed> listing) {
   is_listing_ = false;
   list_pause_ =
       std::max(options_.chores_interval, kListingTimePart * (context_.now() - listed_at_));
@@ -208,19 +230,13 @@ void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
     }
   }
   const TimelineId& id = tail.generation.timeline;
-  if (timeline_ != nullptr && timeline_->id != id && !listing->catalog.timelines.empty()) {
-    restorable_from_.reset();
-  }
   catalog_ = std::make_shared<const Catalog>(std::move(listing->catalog));
   timeline_ = TimelineIn(catalog_, id);
   std::erase_if(files_.damaged,
                 [&](const auto& one) { return !listing->damaged.contains(one.first); });
-  const std::shared_ptr<const Timeline> usable =
-      files_.damaged.empty()
-          ? timeline_
-          : TimelineIn(std::make_shared<const Catalog>(std::move(listing->usable)), id);
-  ReportLosses(*usable);
-  usable_ = usable;
+  usable_ = files_.damaged.empty()
+                ? timeline_
+                : TimelineIn(std::make_shared<const Catalog>(std::move(listing->usable)), id);
   listed_tail_ = tail;
   jobs_listed_ = bulk_jobs;
   if (base_failure_.ok() && NewestChain() != nullptr) base_backoff_ = {};
@@ -228,27 +244,6 @@ void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
   if (is_finishing_) return;
   Tidy();
   SweepUploads();
-}
-
-void BackupScheduler::ReportLosses(const Timeline& usable) {
-  // An empty listing may be a wrong answer. BeginBase reports the loss of the newest files.
-  if (usable.spans.empty()) return;
-  const Position& from = usable.spans.back().first;
-  const std::optional<Position> before = std::exchange(restorable_from_, from);
-  const bool is_expired = context_.clock->Wall() - from.time >= options_.retention;
-  // A proof outlives a base that somebody has deleted while no member looked.
-  const std::vector<File>& proofs = usable.generations.front().proofs;
-  const bool had_older =
-      !usable.gaps.empty() || (!proofs.empty() && proofs.front().previous_index < from.index);
-  const bool is_new = before.has_value() ? from.index > before->index : had_older;
-  // The WalArchiver reports entries that never arrived.
-  const bool lacks_files =
-      usable.gaps.empty() || usable.gaps.back().kind == Gap::Kind::kFilesMissing;
-  if (!is_new || is_expired || !lacks_files) return;
-  ++losses_;
-  ETCDD_LOG(kError, "the backup cannot restore every moment of --backup-retention",
-            {{"restorable-from-revision", from.revision},
-             {"remedy", "run `etcddutl backup verify`, and put the files back from a copy"}});
 }
 
 void BackupScheduler::BeginBulkWork() {
@@ -293,10 +288,11 @@ void BackupScheduler::CheckFiles() {
   context_.Run(
       context_.bulk, lifetime_,
       [checker = checker_, catalog = catalog_, timeline = timeline_, stops = stops_check_,
+       since = context_.clock->Wall() - ClusterRetention(),
        bytes = std::max(bytes, options_.read_again_bytes)] {
         std::vector<const Timeline*> timelines = SupersededAncestors(*catalog, *timeline);
         timelines.push_back(timeline.get());
-        return checker->Round(timelines, bytes, *stops);
+        return checker->Round(timelines, since, bytes, *stops);
       },
       [this](absl::StatusOr<FileChecker::Findings> found) { OnFilesChecked(std::move(found)); });
 }
@@ -328,19 +324,24 @@ void BackupScheduler::OnFilesChecked(absl::StatusOr<FileChecker::Findings> findi
 
 void BackupScheduler::Tidy() {
   if (std::exchange(is_tidying_, true)) return;
+  retention_.set_period(ClusterRetention());
+  const Chain* kept = retention_.Kept(*timeline_, files_.whole_bases);
   // A proof or a base that runs meanwhile uses only the newest chain, which never expires.
   context_.Run(
       context_.chores, lifetime_,
-      [store = context_.store, merger = merger_, timeline = timeline_, expired = Expired(),
+      [store = context_.store, merger = merger_, timeline = timeline_, kept, expired = Expired(),
        now = context_.now(), tag = context_.NewTag()] {
-        if (!expired.empty()) {
-          return Merger::Outcome{DeleteFiles(*store, expired), {}, /*has_more=*/true};
-        }
+        // A full store takes the mark in a later round.
+        if (kept != nullptr) WriteRetentionMark(*store, *timeline, *kept).IgnoreError();
+        const absl::Status deleted = DeleteFiles(*store, expired);
+        if (!expired.empty() && deleted.ok()) return Merger::Outcome{{}, {}, /*has_more=*/true};
         // A store that refuses this keeps them until they expire.
         for (const File& heartbeat : ReplacedHeartbeats(*timeline)) {
           if (!store->Delete(heartbeat.Name()).ok()) break;
         }
-        return merger->Round(*timeline, now, tag);
+        Merger::Outcome outcome = merger->Round(*timeline, now, tag);
+        outcome.failure.Update(deleted);
+        return outcome;
       },
       [this](const Merger::Outcome& outcome) {
         is_tidying_ = false;
@@ -420,9 +421,8 @@ void BackupScheduler::OnBrokenChain(const std::string& base, const absl::Status&
 void BackupScheduler::OnUntested(const absl::Status& status) {
   proof_failure_ = status;
   proof_backoff_.Fail(context_.now(), options_.proof_interval);
-  Report(absl::IsUnavailable(status)
-             ? "failed to prove that the backup restores"
-             : "failed to prove that the backup restores; nothing is deleted",
+  Report(MayBeFullStore(status) ? "failed to prove that the backup restores"
+                                : "failed to prove that the backup restores; nothing is deleted",
          status);
 }
 

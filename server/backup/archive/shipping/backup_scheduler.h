@@ -51,6 +51,7 @@ class BackupScheduler {
   // while another member uploads.
   const Timeline* timeline() const { return wal_archiver_.ships() ? usable_.get() : nullptr; }
   uint64_t damaged_files() const { return files_.damaged.size(); }
+  std::set<std::string> DamagedFiles() const;
   // The time of the last successful restore test, by this member or, as listed, by another one.
   std::optional<absl::Time> last_proof() const;
   // Whether this member's last restore test could only read the files.
@@ -59,7 +60,7 @@ class BackupScheduler {
   const absl::Status& proof_failure() const { return proof_failure_; }
   const absl::Status& base_failure() const { return base_failure_; }
   uint64_t failures() const { return failures_; }
-  // How often it has found that moments can no longer be restored.
+  // How often it has found the newest chain broken.
   uint64_t losses() const { return losses_; }
 
  private:
@@ -70,7 +71,7 @@ class BackupScheduler {
     void Fail(absl::Duration now, absl::Duration max);
   };
 
-  struct Listing {
+  struct Listed {
     Catalog catalog;
     std::set<std::string> damaged;  // of the files known to be, those that it still has
     Catalog usable;                 // without them; empty if there are none
@@ -83,12 +84,12 @@ class BackupScheduler {
   bool RestoreTestIsDue() const;
   bool FileCheckIsDue() const;
   bool IsBusy() const { return base_ != nullptr || restore_test_ != nullptr || is_checking_; }
+  // The longest retention of any member.
+  absl::Duration ClusterRetention() const;
   std::vector<std::string> Expired();
 
   void List();
-  void OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Listing> listing);
-  // Reports it when the moments that can be restored without a gap no longer fill the retention.
-  void ReportLosses(const Timeline& usable);
+  void OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Listed> listing);
   void BeginBulkWork();
   void BeginBase();
   void CheckFiles();
@@ -120,7 +121,6 @@ class BackupScheduler {
   bool is_finishing_ = false;
   uint64_t bulk_jobs_ = 0;  // finished bases, checks and tests; each outdates running listings
   uint64_t jobs_listed_ = 0;
-  std::optional<Position> restorable_from_;
   absl::Duration listed_at_ = -absl::InfiniteDuration();
   absl::Duration list_pause_;
   absl::Duration rests_until_ = -absl::InfiniteDuration();  // no base for the amount of log

@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -37,7 +39,9 @@ struct Options {
   uint64_t backlog_bytes_max = uint64_t{1} << 30;
   // No timeline in the archive is continued.
   bool forced_new_cluster = false;
-  bool is_encrypted = false;  // the store has a key
+  int64_t forced_bump = 0;       // by which forcing has raised the revision
+  std::string restore_timeline;  // --backup-restore-timeline
+  bool is_encrypted = false;     // the store has a key
 
   // The log as the member found it at its start, and when it was last written.
   struct EarlierRun {
@@ -100,6 +104,13 @@ enum class Tested : uint8_t {
 using RestoreTester = std::function<absl::StatusOr<Tested>(
     const Timeline& timeline, const Chain& chain, const std::atomic<bool>& cancelled)>;
 
+// What another member of the cluster has last told of its backup.
+struct Peer {
+  std::string name;
+  std::optional<absl::Duration> retention;  // nothing: it does not answer, or does not tell
+  std::string base;                         // the name of its newest base, while it uploads
+};
+
 // Pointers are borrowed. The threads are joined before the store and the member go.
 struct Context {
   Options options;
@@ -114,10 +125,15 @@ struct Context {
   Source* source = nullptr;
   RestoreTester prove;
   Directory directory;
+  base::Executor* checks = chores;  // dry runs
+  std::function<std::vector<Peer>()> peers = [] { return std::vector<Peer>(); };
+  // Whether the key file still holds the store's key. Blocks.
+  std::function<absl::Status()> check_key = [] { return absl::OkStatus(); };
 
   uint32_t UrlHash() const { return base::Crc32c(0, store->Description()); }
   absl::Duration now() const { return clock->Monotonic(); }
-  uint32_t NewTag() const { return static_cast<uint32_t>(random->Next()); }
+  // Never 0, which has a meaning in the names of proofs, heartbeats and origins.
+  uint32_t NewTag() const { return std::max(static_cast<uint32_t>(random->Next()), 1U); }
 
   // Runs `work` on `thread`, and then `done` with its result on the loop while `lifetime` lasts.
   // `work` owns all that it uses but the store.

@@ -9,13 +9,13 @@
 namespace etcdd::archive {
 namespace {
 
-// A file that is damaged or gone says nothing about the key.
+// A file that is damaged, gone or in cold storage says nothing about the key.
 bool SaysNothing(const absl::Status& status) {
-  return absl::IsDataLoss(status) || absl::IsNotFound(status);
+  return absl::IsDataLoss(status) || absl::IsNotFound(status) || objects::IsInColdStorage(status);
 }
 
 absl::Status WithRemedy(const absl::Status& status) {
-  if (!absl::IsFailedPrecondition(status)) return status;
+  if (!absl::IsFailedPrecondition(status) || objects::IsInColdStorage(status)) return status;
   return absl::FailedPreconditionError(absl::StrCat(
       status.message(), ". This member uploads nothing. Give it the archive's --backup-key-file; ",
       "to change the key, give all members a new --backup-url"));

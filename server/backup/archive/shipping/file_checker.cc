@@ -1,42 +1,64 @@
 #include "server/backup/archive/shipping/file_checker.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "server/backup/archive/base_file.h"
+#include "server/backup/archive/chain_reader.h"
 #include "server/backup/archive/log_file.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::archive {
+namespace {
+
+// A store that deletes nothing holds expired files without end. Retention counts time more
+// cautiously than this, so one more base is read.
+uint64_t FirstIndexToRead(const Timeline& timeline, absl::Time since) {
+  int older = 0;
+  for (auto chain = timeline.chains.rbegin(); chain != timeline.chains.rend(); ++chain) {
+    if (chain->base.end.time > since || !chain->proof.has_value()) continue;
+    if (++older == 2) return chain->base.end.index;
+  }
+  return 0;
+}
+
+}  // namespace
 
 absl::StatusOr<FileChecker::Findings> FileChecker::Round(
-    const std::vector<const Timeline*>& timelines, uint64_t again_bytes,
+    const std::vector<const Timeline*>& timelines, absl::Time since, uint64_t again_bytes,
     const std::atomic<bool>& cancelled) {
   ++round_;
-  std::vector<std::pair<uint64_t, const File*>> files;  // with the round of the last read, or 0
+  // With the round of the last read, or 0.
+  std::vector<std::tuple<uint64_t, const File*, const Timeline*>> files;
   std::map<std::string, uint64_t> known = std::exchange(whole_, {});
-  const auto add = [&](const std::vector<File>& list) {
+  const auto add = [&](const Timeline* timeline, const std::vector<File>& list) {
+    const uint64_t first = FirstIndexToRead(*timeline, since);
     for (const File& file : list) {
+      if (file.end.index < first) continue;
       auto read = known.extract(file.Name());
-      files.emplace_back(read.empty() ? 0 : read.mapped(), &file);
+      files.emplace_back(read.empty() ? 0 : read.mapped(), &file, timeline);
       whole_.insert(std::move(read));
     }
   };
   for (const Timeline* timeline : timelines) {
     for (const Generation& generation : timeline->generations) {
-      add(generation.bases);
-      add(generation.logs);
+      add(timeline, generation.bases);
+      add(timeline, generation.logs);
     }
   }
-  std::ranges::stable_sort(files, {}, [](const auto& one) { return one.first; });
+  std::ranges::stable_sort(files, {}, [](const auto& one) { return std::get<0>(one); });
   Findings findings;
-  uint64_t bytes = 0;
-  for (const auto& [round, file] : files) {
-    if (round != 0 && std::exchange(bytes, bytes + file->stored_bytes) >= again_bytes) break;
-    absl::Status status = Read(*file, cancelled);
+  read_bytes_ = 0;
+  for (const auto& [round, file, timeline] : files) {
+    if (round != 0 && read_bytes_ >= again_bytes) break;
+    absl::Status status = Read(*timeline, *file, cancelled);
     // One wrong answer of the store must not count as damage.
-    if (absl::IsDataLoss(status) || absl::IsNotFound(status)) status = Read(*file, cancelled);
+    if (absl::IsDataLoss(status) || absl::IsNotFound(status))
+      status = Read(*timeline, *file, cancelled);
+    if (round == 0) read_bytes_ = 0;
+    if (objects::IsInColdStorage(status)) status = absl::DataLossError(status.message());
     if (status.ok()) {
       whole_[file->Name()] = round_;
       continue;
@@ -46,17 +68,23 @@ absl::StatusOr<FileChecker::Findings> FileChecker::Round(
     // A file that is gone was merged or has expired. If not, the next listing shows a gap.
     if (absl::IsDataLoss(status)) findings.damaged.emplace(file->Name(), std::move(status));
   }
-  for (const auto& [round, file] : files) {
+  for (const auto& [round, file, timeline] : files) {
     if (file->kind != FileKind::kBase || !whole_.contains(file->Name())) continue;
     findings.whole_bases.insert(file->Name());
   }
   return findings;
 }
 
-absl::Status FileChecker::Read(const File& file, const std::atomic<bool>& cancelled) {
+absl::Status FileChecker::Read(const Timeline& timeline, const File& file,
+                               const std::atomic<bool>& cancelled) {
   const auto stop = [] { return absl::CancelledError("the check of the files was stopped"); };
+  read_bytes_ += file.stored_bytes;
   if (cancelled) return stop();
   if (file.kind == FileKind::kLog) return ReadLog(store_, file).status();
+  ETCDD_RETURN_IF_ERROR(ReadUnlistedLog(store_, timeline, file, [&](uint64_t bytes) {
+    read_bytes_ += bytes;
+    return cancelled ? stop() : absl::OkStatus();
+  }));
   return ReadBasePieces(store_, file,
                         [&](std::string_view) { return cancelled ? stop() : absl::OkStatus(); });
 }

@@ -31,15 +31,17 @@ class FileChecker {
   // The store outlives this object.
   explicit FileChecker(objects::ObjectStore* store) : store_(*store) {}
 
+  // It leaves out what has long expired, if the moments from `since` on are to be kept.
   // `again_bytes` counts stored bytes. Errors: the store's, and Cancelled; what was read counts.
-  absl::StatusOr<Findings> Round(const std::vector<const Timeline*>& timelines,
+  absl::StatusOr<Findings> Round(const std::vector<const Timeline*>& timelines, absl::Time since,
                                  uint64_t again_bytes, const std::atomic<bool>& cancelled);
 
  private:
-  absl::Status Read(const File& file, const std::atomic<bool>& cancelled);
+  absl::Status Read(const Timeline& timeline, const File& file, const std::atomic<bool>& cancelled);
 
   objects::ObjectStore& store_;
   uint64_t round_ = 0;
+  uint64_t read_bytes_ = 0;                // in this round, of the files that were read before
   std::map<std::string, uint64_t> whole_;  // by name: the round that read it last
 };
 

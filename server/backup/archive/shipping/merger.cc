@@ -23,18 +23,24 @@ Merger::Outcome Merger::Round(const Timeline& timeline, absl::Duration now, uint
   outcome_ = {};
   seen_before_ = std::exchange(seen_, {});
   int merges = 0;
+  absl::Status deleted;  // a store that deletes nothing needs the merges most
   for (const Generation& generation : timeline.generations) {
-    outcome_.failure.Update(DeleteSpares(generation, now));
-    for (const absl::Span<const File> files : Plan(generation.logs)) {
+    deleted.Update(DeleteSpares(generation, now));
+    // Earlier files have expired, or may be parts of one that is not listed.
+    const uint64_t from = std::max(generation.listed_from, timeline.given_up_before);
+    absl::Span<const File> logs = generation.logs;
+    while (!logs.empty() && logs.front().end.index < from) logs.remove_prefix(1);
+    for (const absl::Span<const File> files : Plan(logs)) {
       outcome_.has_more = true;
       if (!outcome_.failure.ok() || ++merges > kMergesPerRoundMax) break;
       outcome_.failure = Merge(files, tag);
     }
   }
+  outcome_.failure.Update(deleted);
   return std::move(outcome_);
 }
 
-std::vector<absl::Span<const File>> Merger::Plan(const std::vector<File>& logs) const {
+std::vector<absl::Span<const File>> Merger::Plan(absl::Span<const File> logs) const {
   const auto is_small = [&](const File& file) {
     return file.bytes < limits_.file_bytes / kSmallFilePart &&
            (set_aside_.empty() || !set_aside_.contains(file.Name()));
@@ -123,9 +129,9 @@ absl::Status Merger::DeleteParts(const File& whole, const std::vector<const File
 
 absl::Status Merger::SetAside(const File& file, const absl::Status& status) {
   if (absl::IsNotFound(status)) return absl::OkStatus();  // another merger was faster
-  if (!absl::IsDataLoss(status)) return status;
+  if (!absl::IsDataLoss(status) && !objects::IsInColdStorage(status)) return status;
   set_aside_.insert(file.Name());
-  outcome_.damage.push_back(status);
+  if (absl::IsDataLoss(status)) outcome_.damage.push_back(status);
   return absl::OkStatus();
 }
 

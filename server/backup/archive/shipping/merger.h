@@ -42,7 +42,7 @@ class Merger {
 
  private:
   // Runs of files that are worth a merge.
-  std::vector<absl::Span<const File>> Plan(const std::vector<File>& logs) const;
+  std::vector<absl::Span<const File>> Plan(absl::Span<const File> logs) const;
   absl::Status Merge(absl::Span<const File> files, uint32_t tag);
   absl::Status DeleteSpares(const Generation& generation, absl::Duration now);
   absl::Status DeleteParts(const File& whole, const std::vector<const File*>& parts);

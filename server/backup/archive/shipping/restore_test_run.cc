@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/backup/archive/header.h"
+#include "server/backup/replay/recovery_plan.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::archive {
@@ -22,9 +23,9 @@ struct RestoreTestTask {
 };
 
 // The generation alone, with the file of `hash` in it and no hash behind it.
-absl::StatusOr<Timeline> RecordHash(const RestoreTestTask& task, const StateHash& hash) {
+absl::StatusOr<Catalog> RecordHash(const RestoreTestTask& task, const StateHash& hash) {
   const File& file = task.hash_file;
-  ETCDD_ASSIGN_OR_RETURN(Catalog catalog, ReadCatalog(*task.store, file.generation.Prefix()));
+  ETCDD_ASSIGN_OR_RETURN(Catalog catalog, ReadCatalog(*task.store, {file.generation.Prefix()}));
   if (catalog.timelines.empty()) {
     return absl::DataLossError(absl::StrCat(file.generation.Prefix(), " is missing"));
   }
@@ -33,28 +34,27 @@ absl::StatusOr<Timeline> RecordHash(const RestoreTestTask& task, const StateHash
   std::erase_if(hashes, [&](const File& one) { return one.end.index > file.end.index; });
   if (!hashes.empty() && hashes.back().end.index == file.end.index) {
     const absl::StatusOr<StateHash> recorded = ReadHashFile(*task.store, hashes.back());
-    if (recorded.ok() && *recorded == hash) return std::move(timeline);
+    if (recorded.ok() && *recorded == hash) return catalog;
     if (!recorded.ok() && !absl::IsDataLoss(recorded.status())) return recorded.status();
   }
   ETCDD_RETURN_IF_ERROR(task.store->Put(file.Name(), EncodeHashFile(file, hash)));
   hashes.push_back(file);
-  return std::move(timeline);
+  return catalog;
 }
 
 absl::StatusOr<Tested> RunRestoreTest(const RestoreTestTask& task, const StateHash& hash) {
-  ETCDD_ASSIGN_OR_RETURN(const Timeline timeline, RecordHash(task, hash));
+  ETCDD_ASSIGN_OR_RETURN(const Catalog catalog, RecordHash(task, hash));
   const Position& end = task.hash_file.end;
-  const auto found =
-      std::find_if(timeline.chains.rbegin(), timeline.chains.rend(),
-                   [&](const Chain& one) { return one.base.end.index <= end.index; });
-  if (found == timeline.chains.rend() || found->end.index < end.index) {
+  const auto plan = replay::PlanRecovery(
+      catalog, {.target = replay::RecoveryTarget::OfIndex(end.index), .now = task.clock->Wall()});
+  if (!plan.ok()) {
     return absl::DataLossError(absl::StrCat("files are missing in ",
                                             task.hash_file.generation.Prefix(),
                                             ": no chain leads to entry ", end.index));
   }
-  Chain chain = *found;
+  Chain chain = *plan->chain;
   chain.end = end;
-  ETCDD_ASSIGN_OR_RETURN(const Tested tested, task.prove(timeline, chain, *task.cancelled));
+  ETCDD_ASSIGN_OR_RETURN(const Tested tested, task.prove(*plan->timeline, chain, *task.cancelled));
   if (chain.proof.has_value() && chain.proof->end.index == end.index &&
       (tested == Tested::kRead || !chain.proof->IsOnlyRead())) {
     return tested;

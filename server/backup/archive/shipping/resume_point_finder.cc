@@ -50,6 +50,8 @@ absl::StatusOr<Evidence> ReadCandidates(objects::ObjectStore& store, Evidence ev
       candidate.tail = *tail;
     } else if (absl::IsDataLoss(tail.status())) {
       candidate.damage = tail.status();
+    } else if (objects::IsInColdStorage(tail.status())) {
+      continue;  // it cannot be compared
     } else if (absl::IsFailedPrecondition(tail.status()) && timeline->origins.empty()) {
       evidence.candidates.pop_back();  // an earlier release has written it with another key
     } else {
@@ -92,12 +94,10 @@ void ResumePointFinder::LookBehind(const Tail& known, Done done) {
   context_.Run(
       context_.shipping, lifetime_,
       [store = context_.store, known, tag = tag_]() -> absl::StatusOr<Evidence> {
-        ETCDD_ASSIGN_OR_RETURN(
-            const auto listing,
-            store->ListAfter(LogPrefix(known.generation),
-                             LogNamesFrom(known.generation, known.position.index)));
+        const std::string prefix = LogPrefix(known.generation);
+        const std::string after = LogNamesFrom(known.generation, known.position.index);
         Evidence evidence;
-        evidence.catalog = MakeCatalog(listing);
+        ETCDD_ASSIGN_OR_RETURN(evidence.catalog, ReadCatalog(*store, {prefix, after}));
         evidence.ancestry.record = LocalRecord{.timeline = known.generation.timeline};
         return ReadCandidates(*store, std::move(evidence), known.generation.timeline.cluster_id,
                               tag);

@@ -51,8 +51,7 @@ std::vector<std::string> Retention::Expired(const Catalog& catalog, const Timeli
   if (kept == nullptr) return names;
   // A test system with a short retention may have been restored from the live cluster's timeline.
   const absl::Duration age = std::max(retention_, TrustedTime(timeline.id.began, clock_.Wall()));
-  for (const Timeline* ancestor : SupersededAncestors(catalog, timeline)) {
-    if (RecordedRetention(*ancestor) > age) break;  // its successors hold the link to it
+  for (const Timeline* ancestor : ExpiredAncestors(catalog, timeline, age)) {
     std::ranges::move(NamesOf(*ancestor), std::back_inserter(names));
   }
   for (const File& file : FilesBefore(timeline, *kept)) names.push_back(file.Name());

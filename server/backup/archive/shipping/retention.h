@@ -26,6 +26,7 @@ class Retention {
   // The clock outlives this object.
   Retention(const base::Clock* clock, absl::Duration retention, absl::Duration base_interval);
 
+  void set_period(absl::Duration retention) { retention_ = retention; }
   // This member begins to upload, after an entry with this time.
   void OnTakeover(absl::Time last_entry);
 
@@ -40,7 +41,7 @@ class Retention {
   absl::Duration TrustedTime(absl::Time from, absl::Time to) const;
 
   const base::Clock& clock_;
-  const absl::Duration retention_;
+  absl::Duration retention_;
   const absl::Duration pause_max_;  // between two bases of a cluster that writes
   absl::Time monotonic_zero_;       // by the wall clock, at the last look
   absl::Time steady_since_;         // the start, or the last jump

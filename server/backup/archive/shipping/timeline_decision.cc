@@ -94,6 +94,12 @@ Origin NewOrigin(const Evidence& evidence, Reason reason, const Candidate* paren
     origin.branch_index = record->index;
     origin.branch_revision = record->revision;
   }
+  // The record is up to a minute old.
+  if (parent != nullptr) {
+    origin.branch_revision =
+        std::max(origin.branch_revision,
+                 std::min(evidence.ancestry.forced_revision, parent->tail.position.revision));
+  }
   origin.first_own_revision =
       reason == Reason::kRestore ? record->restored_before : origin.branch_revision + 1;
   if (const Timeline* timeline = evidence.catalog.Find(*origin.parent)) {
@@ -218,8 +224,8 @@ absl::StatusOr<ResumePoint> Begin(const Evidence& evidence) {
     point.is_loss = true;
     point.reason = absl::StrCat("the log of timeline ", record->timeline.Name(),
                                 " is gone from the archive; check that its volume is mounted");
-  }
-  if (reason == Reason::kGap && recorded != nullptr) {
+    point.origins.push_back(NewOrigin(evidence, Reason::kGap, nullptr));
+  } else if (reason == Reason::kGap && recorded != nullptr) {
     point.before_gap = recorded->tail;
   } else {
     point.origins.push_back(NewOrigin(evidence, reason, parent));

@@ -38,6 +38,8 @@ struct Ancestry {
   uint64_t start_index = 0;
   // By this entry it had published itself. A member that lagged shares more entries than it had.
   uint64_t ready_index = 0;
+  // Of a forced member: the revision at `start_index`, before any bump. 0: not reached yet.
+  int64_t forced_revision = 0;
 };
 
 struct Evidence {

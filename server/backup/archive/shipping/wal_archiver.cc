@@ -46,6 +46,7 @@ WalArchiver::WalArchiver(const Context* context, std::function<void()> on_progre
       retry_pause_(kRetryPauseMin) {
   source_.OnApplied(lifetime_.Guard([this] { OnApplied(); }));
   marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), /*is_late=*/true});
+  NoteForcedRevision();
   ScheduleHeartbeat();
   Wake();
   Step();
@@ -103,7 +104,15 @@ bool WalArchiver::OthersMayFillGap() {
   return context_.now() - *gap_since_ < options_.stall_timeout * turn / 2;
 }
 
+void WalArchiver::NoteForcedRevision() {
+  if (ancestry_.is_forced && ancestry_.forced_revision == 0 &&
+      source_.index() >= ancestry_.start_index) {
+    ancestry_.forced_revision = source_.revision() - options_.forced_bump;
+  }
+}
+
 void WalArchiver::OnApplied() {
+  NoteForcedRevision();
   marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), !source_.keeps_up()});
   Wake();
   // By the next tick a fast cluster's entries would have to be read back from the WAL's files.

@@ -72,6 +72,7 @@ class WalArchiver {
   // Whether to keep waiting for another member, which may have the entries that this one lacks.
   bool OthersMayFillGap();
   void OnApplied();
+  void NoteForcedRevision();
   void Tick();
   void Wake();
   void LimitBacklog();

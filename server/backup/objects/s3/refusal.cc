@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "server/backup/objects/messages.h"
+#include "server/backup/objects/object_store.h"
 
 namespace etcdd::objects {
 namespace {
@@ -23,7 +24,7 @@ constexpr KnownRefusal kKnownRefusals[] = {
     {"NoSuchBucket", Code::kFailedPrecondition, "; create the bucket, or correct the URL"},
     {"RequestTimeTooSkewed", Code::kFailedPrecondition, "; set this machine's clock"},
     {"AuthorizationHeaderMalformed", Code::kFailedPrecondition, "; check the region"},
-    {"InvalidObjectState", Code::kFailedPrecondition, "; bring the object back from cold storage"},
+    {"InvalidObjectState", Code::kFailedPrecondition, kColdStorageRemedy},
     {"InvalidAccessKeyId", Code::kPermissionDenied, "; check the access key"},
     {"XAdminUserNotFound", Code::kPermissionDenied, "; check the access key"},  // of versitygw
     {"SignatureDoesNotMatch", Code::kPermissionDenied, "; check the secret key"},
@@ -37,10 +38,12 @@ constexpr KnownRefusal kKnownRefusals[] = {
     {"IDPCommunicationError", Code::kUnavailable, ""},
     {"IncompleteBody", Code::kUnavailable, ""},
     {"OperationAborted", Code::kUnavailable, ""},
+    {"QuotaExceeded", Code::kUnavailable, "; raise the bucket's quota"},  // of Ceph
     {"RequestTimeout", Code::kUnavailable, ""},
     {"SlowDown", Code::kUnavailable, ""},
     {"Throttling", Code::kUnavailable, ""},
     {"XAmzContentSHA256Mismatch", Code::kUnavailable, ""},
+    {"XMinioAdminBucketQuotaExceeded", Code::kUnavailable, "; raise the bucket's quota"},
 };
 
 KnownRefusal Classify(int status, std::string_view name) {

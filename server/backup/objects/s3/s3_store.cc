@@ -1,5 +1,7 @@
 #include "server/backup/objects/s3/s3_store.h"
 
+#include <algorithm>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -15,6 +17,8 @@ namespace {
 
 // Ends the listing of a server that never says that it has ended.
 constexpr int kListingPagesMax = 10000;
+// A server that does not sort is listed to its end for each call, so a call keeps this many names.
+constexpr size_t kUnsortedNamesMax = 10000;
 
 class S3Store final : public ObjectStore {
  public:
@@ -38,19 +42,25 @@ class S3Store final : public ObjectStore {
     return ReadAndRemoveProbe(probe);
   }
 
-  absl::StatusOr<std::vector<ObjectInfo>> ListAfter(std::string_view prefix,
-                                                    std::string_view after) override {
+  absl::StatusOr<std::vector<ObjectInfo>> ListFirst(std::string_view prefix, std::string_view after,
+                                                    size_t enough) override {
     const std::string key_prefix = KeyOf(prefix);
     // Not every server sorts its keys, or knows start-after.
     std::map<std::string, uint64_t> sizes;
-    ETCDD_RETURN_IF_ERROR(
-        ListKeys(key_prefix, after.empty() ? "" : KeyOf(after), [&](ObjectPage& page) {
-          for (const ObjectInfo& object : page.objects) {
-            if (!object.name.starts_with(key_prefix)) continue;
-            const std::string name = object.name.substr(client_.settings().prefix.size());
-            if (name > after && CheckName(name).ok()) sizes[name] = object.size;
-          }
-        }));
+    std::string last_key;
+    bool is_sorted = true;
+    const auto take = [&](ObjectPage& page) {
+      for (const ObjectInfo& object : page.objects) {
+        is_sorted &= std::exchange(last_key, object.name) <= object.name;
+        if (!object.name.starts_with(key_prefix)) continue;
+        const std::string name = object.name.substr(client_.settings().prefix.size());
+        if (name > after && CheckName(name).ok()) sizes[name] = object.size;
+      }
+      while (sizes.size() > std::max(enough, kUnsortedNamesMax))
+        sizes.erase(std::prev(sizes.end()));
+      if (is_sorted && sizes.size() >= enough) page.next.clear();
+    };
+    ETCDD_RETURN_IF_ERROR(ListKeys(key_prefix, after.empty() ? "" : KeyOf(after), take));
     std::vector<ObjectInfo> found;
     found.reserve(sizes.size());
     for (const auto& [name, size] : sizes) found.push_back({name, size});
@@ -113,8 +123,8 @@ class S3Store final : public ObjectStore {
         if (!next.empty() && page.next == next) {
           return absl::UnavailableError("the listing does not advance");
         }
+        take(page);  // which may end the listing
         next = page.next;
-        take(page);
         return absl::OkStatus();
       }));
       if (next.empty()) return absl::OkStatus();
@@ -149,7 +159,8 @@ class S3Store final : public ObjectStore {
                                                  answer.headers.contains("x-amz-version-id");
                                              return absl::OkStatus();
                                            });
-    if (!read.ok()) return absl::IsNotFound(read) ? absl::OkStatus() : read;
+    if (!read.ok())
+      return absl::IsNotFound(read) || IsInColdStorage(read) ? absl::OkStatus() : read;
     // Each check would leave a version and a delete marker, which Object Lock keeps.
     if (has_versions) return absl::OkStatus();
     absl::Status deleted = DeleteKey(key);

@@ -131,6 +131,10 @@ absl::StatusOr<S3Settings> ResolveS3Settings(const StoreUrl& url, const Environm
   settings.description = url.Description();
   settings.prefix = url.path;
   settings.ca_file = environment("AWS_CA_BUNDLE");
+  if (!url.sse.empty()) settings.creation_headers["x-amz-server-side-encryption"] = url.sse;
+  if (!url.sse_kms_key_id.empty()) {
+    settings.creation_headers["x-amz-server-side-encryption-aws-kms-key-id"] = url.sse_kms_key_id;
+  }
 
   const Setting region = FirstSet({"the parameter region", url.region},
                                   {"AWS_REGION", "AWS_DEFAULT_REGION"}, environment);

@@ -47,6 +47,7 @@ struct S3Settings {
   std::string prefix;       // empty, or ends with a slash
   std::string region;
   std::string ca_file;
+  HttpHeaders creation_headers;  // for the requests that create an object
   CredentialSettings credentials;
 };
 

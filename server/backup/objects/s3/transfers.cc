@@ -134,8 +134,14 @@ class Upload final : public ObjectWriter {
     return etag;
   }
 
+  HttpHeaders CreationHeaders() const {
+    HttpHeaders headers = client_->settings().creation_headers;
+    headers[kUploadMarkHeader] = mark_;
+    return headers;
+  }
+
   absl::Status PutWhole() {
-    const absl::Status status = Put({}, {{kUploadMarkHeader, mark_}}).status();
+    const absl::Status status = Put({}, CreationHeaders()).status();
     // If only the answer was lost, a bucket that forbids overwriting has refused the next attempt.
     return !status.ok() && !absl::IsUnavailable(status) && IsPublished() ? absl::OkStatus()
                                                                          : status;
@@ -153,7 +159,7 @@ class Upload final : public ObjectWriter {
                  .method = "POST",
                  .key = key_,
                  .query = {{"uploads", ""}},
-                 .headers = {{kUploadMarkHeader, mark_}}},
+                 .headers = CreationHeaders()},
                 [this](HttpAnswer& answer) -> absl::Status {
                   ETCDD_ASSIGN_OR_RETURN(id_, ParseUploadId(answer.body));
                   return absl::OkStatus();

@@ -5,6 +5,8 @@ etcdd_test(
     catalog_test.cc
     earlier_log_test.cc
     format_test.cc
+    listing_test.cc
+    recovery_check_test.cc
     retention_test.cc
     shipping_test.cc
   DEPENDS

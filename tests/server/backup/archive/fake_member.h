@@ -53,7 +53,7 @@ class FakeMember final : public Source {
           if (!proof_result.ok()) return proof_result;
           return Tested::kReplayed;
         },
-        directory});
+        directory, &loop_, [this] { return peers; }});
   }
   void Apply(const raft::Entry& entry) {
     log.push_back(entry);
@@ -115,6 +115,7 @@ class FakeMember final : public Source {
   bool has_majority = true;
   absl::Status proof_result;
   int proofs = 0;
+  std::vector<Peer> peers;
   std::unique_ptr<Archiver> archiver;
 };
 

@@ -86,6 +86,7 @@ class History {
     file.generation = generation_;
     file.end = At(index);
     file.end.time = time;
+    file.tag = ++tag_;
     bucket_->Set(file.Name(), "");
   }
   // The timeline has left `parent` at its present end, and shares `revision` with it.
@@ -95,6 +96,7 @@ class History {
     origin.timeline = generation_.timeline;
     origin.reason = reason;
     origin.retention = retention;
+    origin.tag = ++tag_;
     if (parent != nullptr) {
       const Catalog catalog = ReadCatalog(*bucket_->Open()).value();
       origin.parent = parent->generation_.timeline;

@@ -1,5 +1,6 @@
 #include "tests/server/backup/objects/memory_store.h"
 
+#include <algorithm>
 #include <atomic>
 #include <utility>
 
@@ -18,13 +19,14 @@ class MemoryBucket::Store final : public ObjectStore {
     return Try(Operation::kCheck, "", [] {});
   }
 
-  absl::StatusOr<std::vector<ObjectInfo>> ListAfter(std::string_view prefix,
-                                                    std::string_view after) override {
+  absl::StatusOr<std::vector<ObjectInfo>> ListFirst(std::string_view prefix, std::string_view after,
+                                                    size_t enough) override {
     std::vector<ObjectInfo> found;
     ETCDD_RETURN_IF_ERROR(Try(Operation::kList, prefix, [&] {
       const absl::MutexLock lock(&bucket_->mu_);
-      for (auto it = bucket_->objects_.lower_bound(prefix);
-           it != bucket_->objects_.end() && it->first.starts_with(prefix); ++it) {
+      for (auto it = bucket_->objects_.lower_bound(std::max(prefix, after));
+           it != bucket_->objects_.end() && it->first.starts_with(prefix) && found.size() < enough;
+           ++it) {
         if (it->first > after) found.push_back({it->first, it->second->size()});
       }
     }));

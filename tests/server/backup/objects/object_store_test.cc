@@ -60,6 +60,12 @@ TEST_P(EveryStore, ListsInTheOrderOfBytes) {
         if (name.starts_with(prefix) && name > after) expected.push_back({name, 0});
       }
       EXPECT_EQ(store_->ListAfter(prefix, after).value(), expected) << prefix << " " << after;
+      for (size_t enough = 1; enough <= expected.size(); ++enough) {
+        const Objects first = store_->ListFirst(prefix, after, enough).value();
+        Objects beginning = expected;
+        beginning.resize(std::max(enough, first.size()));
+        EXPECT_EQ(first, beginning);
+      }
     }
   }
 }

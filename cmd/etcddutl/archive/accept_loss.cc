@@ -1,0 +1,55 @@
+// etcddutl backup prune --accept-loss: records that the operator knows what a timeline lacks.
+
+#include <cstdio>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/archive/commands.h"
+#include "cmd/etcddutl/source.h"
+#include "cmd/etcddutl/terminal.h"
+#include "server/backup/archive/expiry.h"
+#include "server/backup/archive/header.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::utl {
+
+absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form) {
+  ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
+  ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
+  ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
+  const replay::RecoveryRequest request{
+      flags.archive.timeline, {}, ThisMachine().clock->Wall(), absl::InfiniteDuration()};
+  ETCDD_ASSIGN_OR_RETURN(const replay::RecoveryPlan plan, PlanRecovery(opened, request));
+  objects::ObjectStore& store = *opened.store;
+  // A record with another encryption would stop the members' uploads.
+  ETCDD_RETURN_IF_ERROR(archive::OpenFile(store, plan.chain->base, 0).status());
+
+  std::vector<std::string> accepted;
+  for (const archive::Chain& chain : plan.timeline->chains) {
+    if (plan.gap.empty() || chain.base.end != plan.window.first) continue;
+    if (!flags.dry_run)
+      ETCDD_RETURN_IF_ERROR(archive::WriteRetentionMark(store, *plan.timeline, chain));
+    accepted.push_back(plan.gap);
+    break;
+  }
+  for (const archive::Origin& record : archive::AcceptingOrigins(opened.catalog, *plan.timeline)) {
+    const std::string name = record.Name();
+    if (!flags.dry_run) ETCDD_RETURN_IF_ERROR(store.Put(name, archive::EncodeHeader(name, {})));
+    accepted.push_back(absl::StrCat("the writes of timeline ", record.parent->Name(),
+                                    " after revision ", record.branch_revision, " expire with it"));
+  }
+
+  std::string text = accepted.empty() ? "nothing is lost\n" : "";
+  for (const std::string& one : accepted) {
+    absl::StrAppend(&text, flags.dry_run ? "would accept: " : "accepted: ", one, "\n");
+  }
+  if (is_json) {
+    text = absl::StrCat(R"({"dryRun":)", flags.dry_run ? "true" : "false", R"(,"accepted":)",
+                        JsonList(accepted, JsonText), "}\n");
+  }
+  std::fputs(text.c_str(), stdout);
+  return absl::OkStatus();
+}
+
+}  // namespace etcdd::utl

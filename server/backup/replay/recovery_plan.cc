@@ -1,0 +1,108 @@
+#include "server/backup/replay/recovery_plan.h"
+
+#include <algorithm>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "server/backup/archive/expiry.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::replay {
+namespace {
+
+using archive::File;
+using archive::Origin;
+using archive::Position;
+using archive::Timeline;
+
+// A file server that loses power may keep a new file's name and none of its bytes.
+void StopBeforeEmptyFiles(RecoveryPlan& plan) {
+  const archive::Generation& generation = plan.timeline->GenerationOf(plan.chain->base);
+  Position end = plan.chain->base.end;
+  for (const std::vector<File>* files : {&generation.logs, &generation.spare_logs}) {
+    for (const File& file : *files) {
+      if (file.stored_bytes > 0 && file.end.index > end.index) end = file.end;
+    }
+  }
+  if (end.index >= plan.chain->end.index) return;
+  plan.target = RecoveryTarget::OfIndex(end.index);
+  plan.window.last = end;
+  plan.shortfall =
+      absl::StrCat(generation.logs.back().Name(), " is empty, so the writes after ",
+                   PositionText(end), " up to revision ", plan.chain->end.revision, " are lost");
+}
+
+// Whether the files show that the timeline had a base before `from`.
+bool HadEarlierBase(const Timeline& timeline, const Position& from) {
+  const archive::Generation& first = timeline.generations.front();
+  if (!first.hashes.empty() && first.hashes.front().end.index < from.index) return true;
+  if (!first.proofs.empty() && first.proofs.front().previous_index < from.index) return true;
+  if (from.time <= timeline.id.began + archive::kClockSkewMax) return false;
+  return first.logs.empty() || first.logs.front().previous_index >= first.id.first_index;
+}
+
+void FindGap(const RecoveryRequest& request, RecoveryPlan& plan) {
+  const Timeline& timeline = *plan.timeline;
+  const Position& from = plan.window.first;
+  const absl::Duration retention = request.retention.value_or(
+      timeline.origins.empty() ? absl::ZeroDuration() : archive::RecordedRetention(timeline));
+  if (timeline.given_up_before >= from.index || request.now - from.time >= retention) return;
+  const auto is_gap = [](const Origin& one) { return one.reason == Origin::Reason::kGap; };
+  if (timeline.spans.size() > 1) {
+    plan.gap = GapText(timeline, timeline.gaps.back());
+    plan.has_lost_files = timeline.gaps.back().kind == archive::Gap::Kind::kFilesMissing;
+  } else if (HadEarlierBase(timeline, from)) {
+    plan.gap = absl::StrCat("the backups before ", PositionText(from),
+                            " are missing, although they have not expired");
+    plan.has_lost_files = true;
+  } else if (timeline.cause == archive::Cause::kGap ||
+             std::ranges::any_of(timeline.origins, is_gap)) {
+    plan.gap = absl::StrCat("the cluster's writes before ", PositionText(from),
+                            " are not all in this archive; check that its volume is mounted");
+  }
+}
+
+std::string LeftBehindText(const archive::Catalog& catalog, const Timeline& timeline) {
+  std::string text;
+  for (const Timeline* ancestor : archive::SupersededAncestors(catalog, timeline)) {
+    const Origin* child = archive::LeftBehindBy(catalog, *ancestor);
+    if (child == nullptr) continue;
+    absl::StrAppend(&text, text.empty() ? "" : "; ", "the cluster was ",
+                    child->reason == Origin::Reason::kForced ? "forced" : "restored",
+                    " at revision ", child->branch_revision, ", and timeline ", ancestor->id.Name(),
+                    " has later entries, up to ", PositionText(ancestor->newest));
+  }
+  return text;
+}
+
+}  // namespace
+
+Timelines TimelinesNamed(const archive::Catalog& catalog, const std::string& prefix) {
+  Timelines named;
+  for (const Timeline& timeline : catalog.timelines) {
+    if (timeline.id.Name().starts_with(prefix)) named.push_back(&timeline);
+  }
+  return named;
+}
+
+absl::StatusOr<RecoveryPlan> PlanRecovery(const archive::Catalog& catalog,
+                                          const RecoveryRequest& request) {
+  if (catalog.timelines.empty()) return absl::NotFoundError("the archive holds no backup");
+  const Timelines named = TimelinesNamed(catalog, request.timeline);
+  if (!request.timeline.empty() && named.size() != 1) {
+    return absl::NotFoundError(absl::StrCat(
+        "\"", absl::CHexEscape(request.timeline),
+        "\" must name one timeline of `etcddutl backup list`, but names ", named.size()));
+  }
+  RecoveryPlan plan;
+  ETCDD_ASSIGN_OR_RETURN(plan.timeline, ChooseTimeline(named, request.target, request.now));
+  plan.target = request.target;
+  plan.chain = ChainsTo(*plan.timeline, plan.target).front();
+  plan.window = plan.timeline->spans.back();
+  if (plan.target.kind == RecoveryTarget::Kind::kNewest) StopBeforeEmptyFiles(plan);
+  FindGap(request, plan);
+  plan.left_behind = LeftBehindText(catalog, *plan.timeline);
+  return plan;
+}
+
+}  // namespace etcdd::replay

@@ -1,0 +1,166 @@
+#!/usr/bin/env python3
+"""doctor and verify warn when a recovery would fail or lose something; the remedies end that."""
+
+import datetime
+import os
+import pathlib
+import shutil
+import unittest
+
+import api
+import doctor_case
+import restore_case
+import s3_mock
+from archive_case import backup_metric
+
+RESTORE = ("--initial-cluster-state=auto", "--backup-restore-if-empty")
+
+
+class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
+    def put(self, of, key):
+        revision = self.client(of).put(key, b"v").header.revision
+        self.until("the upload", lambda: backup_metric(of, "revision") >= revision)
+
+    def keys(self, of):
+        return set(restore_case.pairs(self.client(of)))
+
+    def files(self, kind):
+        return sorted(pathlib.Path(self.archive).glob(f"*/*/{kind}/*"))
+
+    def warns(self, at, name):
+        report = self.report_where(lambda said: name in doctor_case.names(said), at)
+        return next(one["detail"] for one in report["conditions"] if one["name"] == name)
+
+    def is_green(self, at):
+        self.report_where(lambda said: "backup" not in str(doctor_case.names(said)), at)
+
+    def test_a_share_that_is_mounted_late_gets_all_writes(self):
+        one = self.archiving()
+        one.terminate()
+        os.rename(self.archive, self.path("share"))
+        os.mkdir(self.archive)
+        self.client(one.start()).put(b"unmounted", b"")
+        self.assertIn("unmounted", self.warns(one, "backup_fails"))
+        os.rename(self.path("share"), self.archive)  # fails unless the mount point is empty
+        self.put(one, b"mounted")
+        self.is_green(one)
+        self.assertEqual([timeline["gaps"] for timeline in self.timelines()], [[]])
+
+    def test_the_key_file_counts_as_it_is_on_disk(self):
+        key = pathlib.Path(self.path("key"))
+        key.write_text("a" * 64, "ascii")
+        one = self.archiving("--backup-key-file", str(key))
+        self.is_green(one)
+        key.write_text("b" * 64, "ascii")
+        self.assertIn("does not hold the key", self.warns(one, "backup_not_restorable"))
+        key.write_text("a" * 64 + "\n", "ascii")
+        self.is_green(one)
+        self.assertIn("missing key",
+                      self.tool("backup", "prune", self.url, "--accept-loss", code=1))
+
+    def test_a_rehearsal_that_writes_is_reported_and_a_timeline_can_be_named(self):
+        live = self.archiving()
+        self.put(live, b"before")
+        [own] = self.timelines()
+        drill = self.member("--backup-url", self.url, *RESTORE, "--backup-read-only").start()
+        self.assertEqual(self.keys(drill), {b"before"})
+        drill.terminate()
+        self.assertEqual(len(self.timelines()), 1)
+        self.archiving(*RESTORE).terminate()
+        self.put(live, b"after")
+        self.assertIn("several clusters", self.warns(live, "backup_not_restorable"))
+        self.assertIn("several clusters", self.tool("backup", "verify", self.url, code=1))
+        live.kill()
+        back = self.archiving(*RESTORE, "--backup-restore-timeline", own["name"])
+        self.assertEqual(self.keys(back), {b"before", b"after"})
+        self.until("the flag is outdated",
+                   lambda: "Remove the flag" in self.warns(back, "backup_not_restorable"))
+
+    def test_lost_backups_are_reported_until_that_is_accepted(self):
+        one = self.archiving("--backup-base-interval", "1s")
+        self.until("three bases", lambda: self.put(one, b"k") or len(self.files("base")) > 2)
+        self.files("base")[0].unlink()
+        self.warns(one, "backup_has_gap")
+        self.assertIn("have not expired", self.tool("backup", "verify", self.url, code=1))
+        one.terminate()
+        owner = os.geteuid() or 1234  # root must leave files that the service can read
+        for path in self.archive, *pathlib.Path(self.archive).rglob("*"):
+            os.chown(path, owner, -1)
+        self.tool("backup", "prune", self.url, "--accept-loss")
+        self.assertEqual({path.stat().st_uid for path in pathlib.Path(self.archive).rglob("*")},
+                         {owner})
+        self.tool("backup", "verify", self.url)
+
+    def test_a_time_that_a_forced_member_never_uploaded_is_refused(self):
+        one = self.archiving()
+        self.put(one, b"uploaded")
+        os.rename(self.archive, self.path("away"))
+        self.client(one).put(b"not uploaded", b"")
+        moment = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        one.kill()
+        os.rename(self.path("away"), self.archive)
+        self.archiving("--force-new-cluster", "--force-new-cluster-bump-amount=1000",
+                       data_dir=one.data_dir)
+        self.assertIn("nearest moment", self.tool("backup", "restore", self.url, "--time", moment,
+                                                  "--to-file", self.path("db"), code=1))
+        forced = self.timelines()[-1]
+        self.assertEqual((forced["origins"][0]["branchRevision"], len(forced["gaps"])), (2, 1))
+        self.assertIn("nothing is lost", self.tool("backup", "prune", self.url, "--accept-loss"))
+
+    def test_a_stale_survivor_tells_where_it_left_the_archive(self):
+        cluster = self.cluster(3)
+        for one in cluster.members:
+            one.args = [*one.args, "--backup-url", self.url]
+        stale, *others = cluster.start().members
+        self.put(stale, b"first")
+        self.put(stale, b"second")
+        stale.terminate()
+        self.clients = {one: self.client(one, timeout_seconds=10) for one in others}
+        self.put_somewhere(others, b"missed", b"")
+        for one in others:
+            one.terminate()
+        stale.args += ["--force-new-cluster", "--force-new-cluster-bump-amount=1000"]
+        self.assertIn("forced at revision 3,", self.warns(stale.start(), "backup_left_behind"))
+        self.tool("backup", "prune", self.url, "--accept-loss")
+        self.is_green(stale)
+
+    def test_a_restore_passes_an_empty_last_file_and_clears_the_corrupt_alarm(self):
+        one = self.archiving()
+        self.put(one, b"kept")
+        client = self.client(one)
+        for member_id in 1, 2:
+            client.Alarm(api.AlarmRequest(action=1, memberID=member_id, alarm=2))
+            self.shipped(client)
+        one.kill()
+        os.truncate(self.files("log")[-1], 0)
+        shutil.rmtree(one.data_dir)
+        back = self.archiving(*RESTORE)
+        self.put(back, b"new")
+        self.assertEqual(self.keys(back), {b"kept", b"new"})
+        back.wait_for_log("the backup lacks its newest writes")
+
+    def test_a_bucket_that_demands_encryption_and_has_cold_origins(self):
+        def policy(request):
+            asked = [request.headers.get("x-amz-server-side-encryption" + more)
+                     for more in ("", "-aws-kms-key-id")]
+            if (request.kind in ("put", "begin")) != (asked == ["aws:kms", "alias/etcd"]):
+                return s3_mock.error(403, "AccessDenied")
+            if request.kind == "get" and ("/origin/" in request.key or ".probe" in request.key):
+                return s3_mock.error(403, "InvalidObjectState")
+            return None
+        store = s3_mock.S3Mock()
+        self.addCleanup(store.stop)
+        store.choose = policy
+        one = self.member("--backup-url", store.url() + "?sse=aws:kms&sse-kms-key-id=alias/etcd")
+        one.environment.update(store.environment())
+        for key in b"first", b"second":
+            self.put(one.start(), key)
+            self.is_green(one)
+            one.terminate()
+        for query, text in ("sse=yes", "sse must be"), ("sse-kms-key-id=a", "needs sse=aws:kms"):
+            self.assertIn(text, self.tool("backup", "list", f"{store.url()}?{query}", code=128,
+                                          variables=store.environment()))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,170 @@
+// What the members' dry runs report, and what pruning leaves alone.
+
+#include "server/backup/archive/expiry.h"
+#include "tests/server/backup/archive/shipping_fixture.h"
+
+namespace etcdd::archive {
+namespace {
+
+using ::testing::HasSubstr;
+
+class Recovery : public Shipping {
+ protected:
+  static Options Short(int retention_seconds = 60) {
+    Options options;
+    options.retention = absl::Seconds(retention_seconds);
+    options.base_interval = absl::Seconds(15);
+    return options;
+  }
+  DryRun Ask(FakeMember& member) {
+    member.archiver->CheckAgain();
+    EXPECT_TRUE(member.status().is_checking);
+    Wait(2);
+    return member.status().dry_run;
+  }
+  void WriteOn(FakeMember& member, int count, uint64_t history) {
+    for (int i = 0; i < count; ++i) {
+      member.Apply(RequestEntry(member.index() + 1, 1, history));
+      Wait(10);
+    }
+  }
+  // `b_` lacks the last `missed` writes. Returns the old timeline.
+  TimelineId ForceB(int missed) {
+    Start(Short());
+    Write(2, 1);
+    b_.archiver.reset();
+    WriteOn(a_, missed, 0);
+    a_.archiver.reset();
+    const TimelineId old = Only().id;
+    Options forced = Short();
+    forced.forced_new_cluster = b_.is_leader = true;
+    b_.Start(forced);
+    WriteOn(b_, 1, 1);
+    return old;
+  }
+  void AcceptLossOfB() {
+    const Catalog catalog = CatalogOf(bucket_);
+    for (const Origin& one :
+         AcceptingOrigins(catalog, TimelineNamed(catalog, b_.status().timeline))) {
+      bucket_.Set(one.Name(), "");
+    }
+  }
+};
+
+TEST_F(Recovery, PruningAndALongerRetentionAreNoGapButDeletedFilesAre) {
+  Start(Short());
+  Write(15, 10);
+  Start(Short(1000));
+  EXPECT_EQ(Ask(a_).gap, "");
+  EXPECT_EQ(Ask(b_).window.value().first, Only().chains[0].base.end);
+  for (const File& file : FilesBefore(Only(), Only().chains.back())) bucket_.Erase(file.Name());
+  EXPECT_THAT(Ask(a_).gap, HasSubstr("have not expired"));
+  Wait(1100);
+  EXPECT_EQ(a_.status().dry_run.gap, "");
+}
+
+TEST_F(Recovery, TheLongestRetentionCountsAlsoWhileItsMemberIsDown) {
+  a_.peers = {{"b", absl::Seconds(1000), ""}};
+  a_.Start(Short());
+  b_.Start(Short(1000));
+  Write(1, 5);
+  const File first = Only().chains.at(0).base;
+  Write(15, 10);
+  b_.archiver.reset();
+  a_.peers[0].retention.reset();
+  Write(5, 10);
+  EXPECT_EQ(Only().chains[0].base, first);
+  a_.peers[0].retention = absl::Seconds(60);
+  Write(3, 10);
+  EXPECT_NE(Only().chains[0].base, first);
+}
+
+TEST_F(Recovery, AMemberMissesTheBaseOfOneThatWritesElsewhere) {
+  Start();
+  File base = Only().chains.at(0).base;
+  b_.peers = {{"a", {}, base.Name()}};
+  EXPECT_EQ(Ask(b_).failure, "");
+  ++base.tag;
+  b_.peers[0].base = base.Name();
+  Wait(2);
+  EXPECT_THAT(b_.status().dry_run.failure, HasSubstr("of member a"));
+}
+
+TEST_F(Recovery, WritesThatAForcedClusterLacksStayUntilTheirLossIsAccepted) {
+  const TimelineId old = ForceB(/*missed=*/3);
+  WriteOn(b_, 20, 1);
+  EXPECT_THAT(Ask(b_).left_behind, HasSubstr("forced at revision 6, and timeline " + old.Name()));
+  AcceptLossOfB();
+  EXPECT_EQ(Ask(b_).left_behind, "");
+  WriteOn(b_, 3, 1);
+  EXPECT_NE(Only().id, old);
+}
+
+TEST_F(Recovery, AnOldSiteThatReturnsKeepsItsOwnBackupsAndBothSitesReportIt) {
+  const TimelineId old = ForceB(/*missed=*/0);
+  EXPECT_EQ(Ask(b_).left_behind + Ask(b_).other_cluster, "");
+  a_.Start(Short());
+  for (int round = 0; round < 10; ++round) {
+    WriteOn(a_, 1, 0);
+    WriteOn(b_, 1, 1);
+  }
+  EXPECT_EQ(a_.status().timeline, old.Name());
+  for (const FakeMember* site : {&a_, &b_}) {
+    EXPECT_THAT(site->status().dry_run.other_cluster, HasSubstr("another one wrote"));
+    EXPECT_EQ(site->status().dry_run.gap, "");
+  }
+  a_.archiver.reset();
+  const uint64_t files = CatalogOf(bucket_).Find(old)->files;
+  WriteOn(b_, 20, 1);
+  EXPECT_EQ(TimelineNamed(CatalogOf(bucket_), old.Name()).files, files);
+  EXPECT_EQ(Ask(b_).other_cluster, "");
+  EXPECT_THAT(Ask(b_).failure, HasSubstr("--timeline " + old.Name()));
+  AcceptLossOfB();
+  EXPECT_EQ(Ask(b_).failure, "");
+}
+
+TEST_F(Recovery, AStoreThatRefusesTheRecordOfARestoreTestIsPruned) {
+  Start(Short());
+  Write(4, 10);
+  const File first = Only().chains.at(0).base;
+  a_.proof_result = absl::PermissionDeniedError("the quota is exceeded");
+  Write(10, 10);
+  EXPECT_NE(Only().chains[0].base, first);
+}
+
+TEST_F(Recovery, AFollowerStaysWithinItsUsualLagWithRareUploads) {
+  Options options;
+  options.ship_interval = absl::Minutes(1);
+  Start(options);
+  for (int i = 0; i < 500; ++i) {
+    Write(1, 7);
+    ASSERT_LE(b_.status().lag, b_.status().usual_lag_max);
+  }
+}
+
+TEST_F(Recovery, ALargeLogThatCannotBeDeletedIsMergedTakenOverAndChecked) {
+  Fail([](Operation operation) { return operation == Operation::kDelete; });
+  Options options;
+  options.chores_interval = absl::Seconds(500);
+  options.base_interval = absl::Seconds(2500);
+  Start(options);
+  Write(10'000, 0.6);
+  ASSERT_TRUE(ReadCatalog(*bucket_.Open())->timelines.at(0).has_unlisted_files);
+  const Timeline whole = Only();
+  EXPECT_LT(whole.generations.at(0).logs.size(), 1000u);
+  EXPECT_LT(whole.files, 10'400u) << "files are merged again and again";
+  EXPECT_EQ(Ask(a_).window.value().first, whole.chains.at(0).base.end);
+  for (const auto& [name, bytes] : bucket_.Objects()) {
+    const File file = ParseName(name).value_or(File());
+    if (file.kind == FileKind::kLog && file.previous_index < 6000 && 6000 <= file.end.index)
+      bucket_.Erase(name);
+  }
+  ElectB();
+  Write(3, 3);
+  EXPECT_EQ(b_.status().archived.index, b_.index());
+  EXPECT_EQ(Ask(b_).window.value().first, whole.chains.at(2).base.end);
+  EXPECT_NE(Ask(b_).gap, "");
+}
+
+}  // namespace
+}  // namespace etcdd::archive

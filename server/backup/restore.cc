@@ -6,9 +6,11 @@
 #include "mvcc/backend/buckets.h"
 #include "mvcc/bolt/file_view.h"
 #include "raft/codec.h"
+#include "server/apply/alarm_store.h"
 #include "server/backup/data_dir_draft.h"
 #include "server/backup/new_members.h"
 #include "server/base/coding.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/consensus/raft_loop.h"
 #include "server/membership/cluster.h"
@@ -17,8 +19,6 @@
 #include "snap/membership_json.h"
 #include "snap/snapshotter.h"
 #include "wal/wal.h"
-#include "server/apply/alarm_store.h"
-#include "server/base/log.h"
 
 namespace etcdd::backup {
 namespace {
@@ -55,7 +55,8 @@ absl::Status RewriteBackend(const RestoreOptions& options, const std::vector<Mem
   apply::AlarmStore alarms;
   ETCDD_RETURN_IF_ERROR(alarms.Restore(*view));
   for (const apply::Alarm& alarm : alarms.List(apply::kAlarmCorrupt)) {
-    ETCDD_LOG(kWarn, "cleared the backup's CORRUPT alarm; if the backup was taken from that member, check the data", {{"member-id", base::LogId(alarm.member_id)}});
+    ETCDD_LOG(kWarn, "cleared the backup's CORRUPT alarm; check the restored data",
+              {{"member-id", base::LogId(alarm.member_id)}});
     alarms.Deactivate(alarm, *batch, apply::AlarmSender::kClient);
   }
   batch->Put(Bucket::kMeta, server::kConsistentIndexKey, base::BigEndian64(members.size()));

@@ -182,7 +182,8 @@ absl::Status Config::Validate() const {
     return Invalid("--initial-cluster-state=auto needs --initial-cluster, not discovery");
   }
   if (!backup.restores_if_empty && (backup.is_read_only || !backup.restore_timeline.empty())) {
-    return Invalid(backup.is_read_only ? "--backup-read-only" : "--backup-restore-timeline", " needs --backup-restore-if-empty");
+    return Invalid(backup.is_read_only ? "--backup-read-only" : "--backup-restore-timeline",
+                   " needs --backup-restore-if-empty");
   }
   if (backup.restores_if_empty && (!IsAuto() || backup.url.empty())) {
     return Invalid("--backup-restore-if-empty needs --backup-url and --initial-cluster-state=auto");

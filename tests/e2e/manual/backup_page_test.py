@@ -49,6 +49,7 @@ class BackupPageTest(reader.PageTest):
         self.await_archive(m, 2)
         self.follow(self.below("A restore drill"), m)
         self.assert_value(m, "/registry/secrets/a", "hush", "127.0.0.1:12379")
+        self.assert_value(m, "/registry/secrets/a", "hush", "127.0.0.1:22379")
         self.assertIn("revision 2", m.do("etcddutl check restored.db"))
         self.follow(self.below("Delete old backups"), m)
 

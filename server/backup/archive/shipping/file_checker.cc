@@ -19,9 +19,9 @@ uint64_t FirstIndexToRead(const Timeline& timeline, absl::Time since) {
   int older = 0;
   for (auto chain = timeline.chains.rbegin(); chain != timeline.chains.rend(); ++chain) {
     if (chain->base.end.time > since || !chain->proof.has_value()) continue;
-    if (++older == 2) return chain->base.end.index;
+    if (++older == 2) return std::max(chain->base.end.index, timeline.given_up_before);
   }
-  return 0;
+  return timeline.given_up_before;
 }
 
 }  // namespace
@@ -43,6 +43,7 @@ absl::StatusOr<FileChecker::Findings> FileChecker::Round(
     }
   };
   for (const Timeline* timeline : timelines) {
+    if (timeline != timelines.back() && timeline->last_seen < since) continue;
     for (const Generation& generation : timeline->generations) {
       add(timeline, generation.bases);
       add(timeline, generation.logs);

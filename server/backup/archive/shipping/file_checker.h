@@ -31,6 +31,7 @@ class FileChecker {
   // The store outlives this object.
   explicit FileChecker(objects::ObjectStore* store) : store_(*store) {}
 
+  // The member's own timeline is the last.
   // It leaves out what has long expired, if the moments from `since` on are to be kept.
   // `again_bytes` counts stored bytes. Errors: the store's, and Cancelled; what was read counts.
   absl::StatusOr<Findings> Round(const std::vector<const Timeline*>& timelines, absl::Time since,

@@ -29,6 +29,12 @@ void ClearErrors() {
   if (ERR_peek_error() != 0) ERR_clear_error();
 }
 
+// Whether OpenSSL holds input that it has not delivered. "RB": a record's header is there, and its
+// body is not.
+bool HoldsInput(const SSL* ssl) {
+  return SSL_has_pending(ssl) == 1 || std::strcmp(SSL_rstate_string(ssl), "RB") == 0;
+}
+
 class TlsStream final : public ByteStream {
  public:
   // `remote` is set on the accepting side only, which tells in the log whom it refused `now`.
@@ -309,8 +315,7 @@ void TlsStream::CountControlMessage(int sending, int, int type, const void*, siz
 IoResult TlsStream::AfterRecord(int outcome) {
   const IoResult result = After(outcome);
   // As in Go, the input may end without close_notify, but only between two records.
-  if (result == IoResult::kClosed && socket_.ended() &&
-      (SSL_has_pending(ssl_.get()) != 0 || std::strcmp(SSL_rstate_string(ssl_.get()), "RB") == 0)) {
+  if (result == IoResult::kClosed && socket_.ended() && HoldsInput(ssl_.get())) {
     error_ = "tls: unexpected eof while reading";
     return end_ = IoResult::kFailed;
   }
@@ -322,11 +327,8 @@ IoResult TlsStream::AfterRecord(int outcome) {
 size_t TlsStream::ReleaseBuffers() {
   SSL* const ssl = ssl_.get();
   if (SSL_in_init(ssl) == 1) return kTlsHandshakeBytes;  // a control message is incomplete
-  // "RB": a record's header is there, and its body is not. Before OpenSSL 3.0.14, SSL_free_buffers
-  // does not check all of this (CVE-2024-4741).
-  if (SSL_has_pending(ssl) == 1 || std::strcmp(SSL_rstate_string(ssl), "RB") == 0) {
-    return kTlsRecordBufferBytes;
-  }
+  // Before OpenSSL 3.0.14, SSL_free_buffers does not check all of this (CVE-2024-4741).
+  if (HoldsInput(ssl)) return kTlsRecordBufferBytes;
   SSL_free_buffers(ssl);  // SSL_MODE_RELEASE_BUFFERS leaves the write buffer of a control message
   return 0;
 }

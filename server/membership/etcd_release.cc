@@ -33,6 +33,7 @@ struct Supported {
 };
 
 // 3.5.28 to 3.5.32 and 3.6.9 to 3.6.13 are between the rules of those before and after them.
+// So is 3.7.0: during a NOSPACE alarm it applies a Txn whose puts are all nested (KV-080).
 constexpr std::array<Supported, 6> kSupported = {{
     {kEtcd34, 23, 23, PatchOf(server::kTestedEtcd34)},
     {kEtcd35, 16, 27, PatchOf(server::kTestedOldEtcd35)},

@@ -33,6 +33,11 @@ class EtcdReleaseTest : public ::testing::Test {
   Cluster cluster_{7, 1};
 };
 
+TEST_F(EtcdReleaseTest, RefusesThePatchThatAppliesNestedPutsWithoutSpace) {
+  EXPECT_TRUE(absl::IsFailedPrecondition(ParseRelease("3.7.0").status()));
+  EXPECT_TRUE(ParseRelease("3.7.1").ok());
+}
+
 TEST_F(EtcdReleaseTest, TheOldPartOfALogHasOldRules) {
   cluster_.SetVersion("3.6.0", *batch_);
   EXPECT_EQ(Rules(std::nullopt), NewestRelease(kEtcd36));

@@ -281,6 +281,9 @@ constexpr FlagRow kFlags[] = {
      "directory for restore tests, with space for twice the database; empty: the data directory"},
     {"backup-backlog-bytes", T::kUint, "1073741824", "", G::kOwn, S::kWorks,
      "bytes of WAL to retain while uploads fail; beyond this the archive gets a gap"},
+    {"peer-tls-secret-file", T::kString, "", "", G::kOwn, S::kWorks,
+     "file with a shared secret (`openssl rand -hex 32`) that replaces peer certificates on "
+     "https:// peer URLs, and the join secret; a second line holds another during a rotation"},
     {"join-secret-file", T::kString, "", "", G::kOwn, S::kWorks,
      "file with the shared secret (16 to 4096 bytes) that a member needs to join with "
      "--initial-cluster-state=auto; use the same on all members"},

@@ -25,6 +25,7 @@
 #include "server/base/log/log_queue.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/typed_text.h"
+#include "server/config/peer_secrets.h"
 #include "server/config/version.h"
 
 namespace etcdd::cmd {
@@ -403,6 +404,16 @@ absl::Status AddSecrets(const FlagValues& values, const std::vector<std::string>
   if (const std::string path = values.Text("join-secret-file"); !path.empty()) {
     ETCDD_ASSIGN_OR_RETURN(config->join_secret, ReadSecret(kJoinSecret, path, notices));
   }
+  if (const std::string path = values.Text("peer-tls-secret-file"); !path.empty()) {
+    for (const char* flag : {"peer-cert-file", "peer-key-file", "peer-client-cert-file",
+                             "peer-client-key-file", "peer-trusted-ca-file", "peer-crl-file",
+                             "peer-cert-allowed-cn", "peer-cert-allowed-hostname"}) {
+      if (values.Text(flag).empty()) continue;
+      return Invalid(absl::StrCat("--peer-tls-secret-file cannot be combined with --", flag,
+                                  ". Use either the secret or your own peer certificates"));
+    }
+    ETCDD_ASSIGN_OR_RETURN(config->peer_tls.secrets, ReadPeerSecrets(path));
+  }
   config->root_password = VariableIn(environment, kRootPassword);
   if (const std::string path = VariableIn(environment, kRootPasswordFile); !path.empty()) {
     ETCDD_ASSIGN_OR_RETURN(config->root_password, ReadSecret(kRootSecret, path, notices));
@@ -551,6 +562,15 @@ std::vector<std::string> ProcessEnvironment() {
     variables.emplace_back(*variable);
   }
   return variables;
+}
+
+absl::StatusOr<std::vector<std::string>> ReadPeerSecrets(const std::string& path) {
+  constexpr char kSource[] = "--peer-tls-secret-file: ";
+  const absl::StatusOr<std::string> text = ReadSmallFile(path);
+  if (!text.ok()) return Invalid(absl::StrCat(kSource, text.status().message()));
+  absl::StatusOr<std::vector<std::string>> secrets = server::ParsePeerSecrets(*text);
+  if (secrets.ok()) return secrets;
+  return Invalid(absl::StrCat(kSource, path, ": ", secrets.status().message()));
 }
 
 }  // namespace etcdd::cmd

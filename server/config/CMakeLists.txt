@@ -5,6 +5,7 @@ etcdd_library(
     config.cc
     data_dir.cc
     own_dir.cc
+    peer_secrets.cc
     resolve.cc
     url.cc
   HEADERS
@@ -13,6 +14,7 @@ etcdd_library(
     config.h
     data_dir.h
     own_dir.h
+    peer_secrets.h
     resolve.h
     timeouts.h
     url.h

@@ -173,6 +173,13 @@ std::string Config::JoinKey() const {
                       join_secret);
 }
 
+bool Config::RequiresPeerCertificates() const {
+  if (!std::ranges::all_of(listen_peer_urls, &Url::IsTls)) return false;
+  if (!peer_tls.secrets.empty()) return !peer_tls.auto_tls;
+  return peer_tls.HasCertificate() &&
+         (peer_tls.client_cert_auth || !peer_tls.trusted_ca_file.empty());
+}
+
 absl::Status Config::Validate() const {
   ETCDD_RETURN_IF_ERROR(CheckUrls(*this));
   if (initial_cluster_state != "new" && initial_cluster_state != "existing" && !IsAuto()) {

@@ -55,6 +55,7 @@ struct TlsSettings {
   std::vector<std::string> allowed_cns;
   std::vector<std::string> allowed_hostnames;
   bool skip_client_san_verification = false;
+  std::vector<std::string> secrets;  // the content of --peer-tls-secret-file (peers only)
 
   bool HasCertificate() const { return !cert_file.empty() && !key_file.empty(); }
 };
@@ -237,6 +238,8 @@ struct Config {
   bool IsAuto() const { return initial_cluster_state == "auto"; }
   // What members with `auto` show each other that they know (membership/join_key.h).
   std::string JoinKey() const;
+  // Whether every peer listener refuses callers without a trusted certificate.
+  bool RequiresPeerCertificates() const;
   Timeouts timeouts() const { return {absl::Milliseconds(election_timeout_ms)}; }
   // The address peers are dialled from: with the gate SetMemberLocalAddr the first one among
   // --initial-advertise-peer-urls that is an IP address others can see. Empty: the system chooses.

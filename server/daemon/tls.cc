@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/net/tls/derived_certificates.h"
 #include "server/net/tls/self_signed.h"
 
 namespace etcdd::server {
@@ -37,6 +38,13 @@ Side PeerSide(const Config& config) { return {config.peer_tls, "peer", config.li
 absl::Status FillFiles(base::FileSystem* fs, const Config& config, const Side& side,
                        absl::Time now, net::TlsConfig* tls) {
   const TlsSettings& settings = side.settings;
+  if (!settings.secrets.empty()) {
+    tls->secrets = settings.secrets;
+    // --peer-auto-tls still admits everyone, so that members can get the secret one at a time.
+    tls->client_cert_auth = !settings.auto_tls;
+    tls->skip_server_verification = settings.auto_tls;
+    return absl::OkStatus();
+  }
   const bool no_certificate = settings.cert_file.empty() && settings.key_file.empty();
   if (settings.auto_tls && !no_certificate) {
     ETCDD_LOG(kWarn, absl::StrCat("ignoring ", side.name, " auto TLS since certs given"));
@@ -110,6 +118,22 @@ void WarnOfPlainUrls(const Side& side) {
   }
 }
 
+absl::Status LogPeerSecrets(const Config& config) {
+  std::vector<std::string> fingerprints;
+  for (const std::string& secret : config.peer_tls.secrets) {
+    ETCDD_ASSIGN_OR_RETURN(fingerprints.emplace_back(), net::SecretFingerprint(secret));
+  }
+  ETCDD_LOG(kInfo, "loaded peer TLS secrets", {{"fingerprints", fingerprints}});
+  if (!config.RequiresPeerCertificates()) {
+    ETCDD_LOG(kWarn,
+              "the peer port accepts callers without the secret; once all members have it, use "
+              "only https:// peer URLs and no --peer-auto-tls",
+              {{"listen-peer-urls", UrlTexts(config.listen_peer_urls)},
+               {"peer-auto-tls", config.peer_tls.auto_tls}});
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<net::TlsServerContext>> NewClientListenerTls(
@@ -129,10 +153,11 @@ absl::StatusOr<std::unique_ptr<net::TlsServerContext>> NewPeerListenerTls(base::
                                                                           absl::Time now) {
   const Side side = PeerSide(config);
   WarnOfPlainUrls(side);
+  if (!side.settings.secrets.empty()) ETCDD_RETURN_IF_ERROR(LogPeerSecrets(config));
   if (!AnyTls(side.urls)) return nullptr;
   ETCDD_ASSIGN_OR_RETURN(net::TlsConfig tls, MakeTlsConfig(fs, config, side, now));
   tls.for_peers = true;
-  tls.check_client_address = !config.peer_tls.skip_client_san_verification;
+  tls.check_client_address = tls.secrets.empty() && !config.peer_tls.skip_client_san_verification;
   tls.alpn_protocols = {"http/1.1"};
   LogStart("starting with peer TLS", tls);
   return net::TlsServerContext::Create(fs, std::move(tls));
@@ -143,7 +168,8 @@ absl::StatusOr<std::unique_ptr<net::TlsClientContext>> NewPeerDialerTls(base::Fi
                                                                         absl::Time now) {
   const Side side = PeerSide(config);
   bool wanted = AnyTls(side.urls) || AnyTls(config.initial_advertise_peer_urls) ||
-                side.settings.HasCertificate() || !side.settings.trusted_ca_file.empty();
+                side.settings.HasCertificate() || !side.settings.trusted_ca_file.empty() ||
+                !side.settings.secrets.empty();
   for (const InitialMember& member : config.initial_cluster) wanted |= AnyTls(member.peer_urls);
   if (!wanted) return nullptr;
   ETCDD_ASSIGN_OR_RETURN(net::TlsConfig tls, MakeTlsConfig(fs, config, side, now));

@@ -25,7 +25,7 @@ absl::StatusOr<std::unique_ptr<net::TlsServerContext>> NewClientListenerTls(
     base::FileSystem* fs, const Config& config, absl::Time now, bool http2 = true);
 
 // For --listen-peer-urls. Callers are held to the SAN of their certificates unless
-// --peer-skip-client-san-verification is set.
+// --peer-skip-client-san-verification or --peer-tls-secret-file is set.
 absl::StatusOr<std::unique_ptr<net::TlsServerContext>> NewPeerListenerTls(base::FileSystem* fs,
                                                                           const Config& config,
                                                                           absl::Time now);

@@ -22,12 +22,9 @@ EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory
   options.learners_max = config.learners_max;
   options.strict_reconfig_check = config.strict_reconfig_check;
   if (config.IsAuto()) {
-    const TlsSettings& tls = config.peer_tls;
     options.join_rules = {config.JoinKey(), !config.join_secret.empty(),
                           std::ranges::any_of(config.listen_peer_urls, &Url::IsTls),
-                          std::ranges::all_of(config.listen_peer_urls, &Url::IsTls) &&
-                              tls.HasCertificate() &&
-                              (tls.client_cert_auth || !tls.trusted_ca_file.empty())};
+                          config.RequiresPeerCertificates(), config.peer_tls.secrets};
   }
   options.snapshot_count = config.snapshot_count_entries;
   options.snapshot_catchup_entries = config.snapshot_catchup_entries;

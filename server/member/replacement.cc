@@ -102,6 +102,11 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
           "or add the member with `etcdctl member add`");
     }
     if (rules->has_secret || rules->verifies_certificates) return absl::OkStatus();
+    if (const std::vector<std::string>& secrets = rules->peer_secrets; !secrets.empty()) {
+      return membership::ProvesPeerSecret(request_.secret_proofs, secrets, SignedText(request_))
+                 ? absl::OkStatus()
+                 : absl::PermissionDeniedError("it has another --peer-tls-secret-file");
+    }
     if (!rules->has_tls && !server_.auth().enabled()) return absl::OkStatus();
     return absl::FailedPreconditionError(absl::StrCat(
         rules->has_tls ? "its peer port has TLS" : "authentication is on",
@@ -340,7 +345,8 @@ std::string IdentityText(uint64_t cluster_id, uint64_t member_id) {
   return absl::StrCat("member ", base::LogId(member_id), " of cluster ", base::LogId(cluster_id));
 }
 
-PeerRequest ReplacementQuestion(const ReplacementRequest& request, std::string_view join_key) {
+PeerRequest ReplacementQuestion(const ReplacementRequest& request, std::string_view join_key,
+                                const std::vector<std::string>& peer_secrets) {
   nlohmann::json body;
   body["cluster"] = base::LogId(request.cluster_id);
   body["member"] = base::LogId(request.member_id);
@@ -349,6 +355,9 @@ PeerRequest ReplacementQuestion(const ReplacementRequest& request, std::string_v
   if (request.joiner.has_value()) {
     body["joiner"] = membership::MemberToJson(*request.joiner);
     body["proof"] = membership::JoinProof(join_key, SignedText(request));
+    if (!peer_secrets.empty()) {
+      body["secret-proofs"] = membership::PeerSecretProofs(peer_secrets, SignedText(request));
+    }
   }
   const char* const path = request.joiner.has_value() ? kJoinPath : kRejoinPath;
   return {
@@ -369,6 +378,7 @@ std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body)
     }
     request.joiner = membership::Member{joiner->id, joiner->name, joiner->peer_urls, {}, true};
     request.proof = TextField(object, "proof");
+    request.secret_proofs = TextField(object, "secret-proofs");
     return request;
   }
   // Every member that starts answers with some text; only a repair answers with such a one.

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -35,7 +36,8 @@ struct ReplacementRequest {
   // With `auto`: the learner to add. The former member is the one at its URLs, whatever `member_id`
   // says.
   std::optional<membership::Member> joiner = std::nullopt;
-  std::string proof = {};  // of all the above, by the asker's join key
+  std::string proof = {};          // of all the above, by the asker's join key
+  std::string secret_proofs = {};  // of the same, by its peer TLS secrets
 };
 
 struct Successor {
@@ -62,7 +64,8 @@ std::string IdentityText(uint64_t cluster_id, uint64_t member_id);
 
 // --- POST /etcdd/rejoin, and /etcdd/join for a joiner ---
 
-PeerRequest ReplacementQuestion(const ReplacementRequest& request, std::string_view join_key);
+PeerRequest ReplacementQuestion(const ReplacementRequest& request, std::string_view join_key,
+                                const std::vector<std::string>& peer_secrets);
 std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body);
 PeerReply ReplacementReply(const absl::StatusOr<Successor>& answer);
 // Unimplemented also for members of etcd and of etcdd 6f185a9, which do not know the path.

@@ -7,9 +7,16 @@
 #include <array>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "server/base/check.h"
 
 namespace etcdd::membership {
+namespace {
+
+constexpr char kPeerSecretKeyPrefix[] = "etcdd peer secret ";
+
+}  // namespace
 
 std::string JoinProof(std::string_view key, std::string_view text) {
   constexpr size_t kProofBytes = 16;
@@ -24,6 +31,24 @@ bool IsJoinProof(std::string_view proof, std::string_view key, std::string_view 
   const std::string right = JoinProof(key, text);
   return proof.size() == right.size() &&
          CRYPTO_memcmp(proof.data(), right.data(), right.size()) == 0;
+}
+
+std::string PeerSecretProofs(const std::vector<std::string>& secrets, std::string_view text) {
+  return absl::StrJoin(secrets, ",", [text](std::string* out, const std::string& secret) {
+    out->append(JoinProof(kPeerSecretKeyPrefix + secret, text));
+  });
+}
+
+bool ProvesPeerSecret(const std::string& proofs, const std::vector<std::string>& secrets,
+                      std::string_view text) {
+  // A member has at most two secrets.
+  const std::vector<std::string> parts = absl::StrSplit(proofs, absl::MaxSplits(',', 1));
+  for (const std::string& proof : parts) {
+    for (const std::string& secret : secrets) {
+      if (IsJoinProof(proof, kPeerSecretKeyPrefix + secret, text)) return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace etcdd::membership

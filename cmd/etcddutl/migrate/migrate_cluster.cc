@@ -11,6 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "cmd/etcdd/flags.h"
 #include "cmd/etcddutl/migrate/migration_facts.h"
 #include "cmd/etcddutl/migrate/migration_plan.h"
 #include "cmd/etcddutl/migrate/migration_run.h"
@@ -28,6 +29,7 @@ constexpr absl::Duration kLookInterval = absl::Seconds(1);
 struct MigrationFlags {
   std::vector<std::string> peer_urls;
   net::TlsConfig peer_tls;
+  std::string peer_secret_file;
   net::TlsConfig client_tls;
   std::vector<std::string> health_urls;  // NAME=URL
   std::string data_dir;
@@ -40,8 +42,11 @@ struct MigrationFlags {
 };
 
 // The files for peer URLs also serve for client URLs, unless those have their own.
-MemberClient::Options MemberClientOptions(const MigrationFlags& flags) {
+absl::StatusOr<MemberClient::Options> MemberClientOptions(const MigrationFlags& flags) {
   MemberClient::Options options{flags.peer_tls, flags.peer_tls, {}};
+  if (!flags.peer_secret_file.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(options.peer_tls.secrets, cmd::ReadPeerSecrets(flags.peer_secret_file));
+  }
   if (!flags.client_tls.cert_file.empty()) {
     options.client_tls.cert_file = flags.client_tls.cert_file;
     options.client_tls.key_file = flags.client_tls.key_file;
@@ -134,7 +139,8 @@ absl::StatusOr<ClusterFacts> ChangeAll(MemberClient& ask, const ClusterFacts& cl
 }
 
 absl::Status Run(const MigrationFlags& flags) {
-  ETCDD_ASSIGN_OR_RETURN(const auto ask, MemberClient::Create(MemberClientOptions(flags)));
+  ETCDD_ASSIGN_OR_RETURN(const MemberClient::Options options, MemberClientOptions(flags));
+  ETCDD_ASSIGN_OR_RETURN(const auto ask, MemberClient::Create(options));
   ETCDD_ASSIGN_OR_RETURN(ClusterFacts cluster, LookAt(*ask, flags.peer_urls));
   if (!flags.data_dir.empty()) {
     ETCDD_ASSIGN_OR_RETURN(cluster.disk, LookAtDisk(flags.data_dir, flags.wal_dir));
@@ -189,6 +195,10 @@ void AddMigrateCluster(CLI::App& app, std::function<absl::Status()>& run) {
   command.add_option("--key", flags->peer_tls.key_file, "Private key of --cert");
   command.add_option("--cacert", flags->peer_tls.trusted_ca_file,
                      "CA bundle to verify the members' certificates");
+  command
+      .add_option("--peer-tls-secret-file", flags->peer_secret_file,
+                  "The members' peer secret. For TLS on client URLs, add the --client-* flags")
+      ->excludes("--cert", "--key", "--cacert");
   CLI::Option* const client_cert = command.add_option("--client-cert", flags->client_tls.cert_file,
                                                       "Overrides --cert for client URLs");
   client_cert->needs(

@@ -28,6 +28,13 @@ std::string TlsRemedy(const std::string& error, const Attempt& attempt) {
   if (says("does not look like a tls handshake")) {
     return absl::StrCat("This port does not speak TLS: write http:// in ", urls);
   }
+  if (says("--peer-tls-secret-file")) return "Use the same file as the members";
+  // A certificate that is derived from a secret names no host.
+  const bool lacks_names = says("not valid for any names") || says("cannot validate certificate");
+  if (lacks_names && !client && !attempt.has_authority) {
+    return "Add --peer-tls-secret-file if the members use it; else add --cacert, and use a name "
+           "from the member's certificate in --peer-urls";
+  }
   if (says("remote error: tls:") || was_closed) {
     std::string remedy =
         attempt.has_certificate

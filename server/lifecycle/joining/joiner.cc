@@ -304,9 +304,10 @@ class Joiner {
       server::ReplacementRequest request{by_id ? self_.cluster_id : peer.cluster_id,
                                          self_.former_id, self_.applied_index, token_};
       if (!by_id) request.joiner = Member{self_.id, config_.name, own_urls_, {}, true};
-      const auto reply =
-          host_.Ask(peer.urls, server::ReplacementQuestion(request, config_.JoinKey()),
-                    config_.timeouts().QuestionWithRequests(kRequestsToReplace));
+      const auto reply = host_.Ask(
+          peer.urls,
+          server::ReplacementQuestion(request, config_.JoinKey(), config_.peer_tls.secrets),
+          config_.timeouts().QuestionWithRequests(kRequestsToReplace));
       ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
       absl::StatusOr<server::Successor> answer = absl::UnavailableError("no answer");
       if (reply.ok()) answer = server::ParseReplacementReply(*reply);

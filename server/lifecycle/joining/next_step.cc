@@ -140,7 +140,10 @@ Step AskIfMeant(const Config& config, const View& view) {
   const auto is_meant = [&](const Peer& peer) {
     return peer.unused_id != 0 || NamesCluster(config, peer);
   };
-  if (config.JoinKey() != Config().JoinKey() || view.self.former_id != 0 ||
+  // Only a cluster with the same secret can call this member back.
+  const bool requires_secret =
+      !config.peer_tls.secrets.empty() && config.RequiresPeerCertificates();
+  if (requires_secret || config.JoinKey() != Config().JoinKey() || view.self.former_id != 0 ||
       std::ranges::any_of(view.peers, is_meant)) {
     return {kAsk};
   }

@@ -7,7 +7,9 @@ etcdd_library(
     certificate_extensions.cc
     certificate_names.cc
     der.cc
+    derived_certificates.cc
     either_stream.cc
+    issue.cc
     name_constraints.cc
     name_syntax.cc
     openssl.cc
@@ -27,7 +29,9 @@ etcdd_library(
     certificate_extensions.h
     certificate_names.h
     der.h
+    derived_certificates.h
     either_stream.h
+    issue.h
     name_constraints.h
     name_syntax.h
     openssl.h

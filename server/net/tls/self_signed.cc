@@ -1,13 +1,8 @@
 #include "server/net/tls/self_signed.h"
 
-#include <openssl/asn1.h>
 #include <openssl/ec.h>
 #include <openssl/pem.h>
-#include <openssl/rand.h>
-#include <openssl/x509v3.h>
 
-#include <array>
-#include <memory>
 #include <set>
 
 #include "absl/strings/str_cat.h"
@@ -16,6 +11,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/net/tls/certificate_names.h"
+#include "server/net/tls/issue.h"
 #include "server/net/tls/openssl.h"
 #include "server/net/tls/tls_verify.h"
 
@@ -43,50 +39,14 @@ std::string SubjectAltNames(const std::vector<std::string>& hosts) {
   return absl::StrJoin(names, ",");
 }
 
-bool AddExtension(X509* certificate, int nid, const std::string& value) {
-  X509V3_CTX context;
-  X509V3_set_ctx(&context, certificate, certificate, nullptr, nullptr, 0);
-  X509_EXTENSION* extension = X509V3_EXT_conf_nid(nullptr, &context, nid, value.c_str());
-  if (extension == nullptr) return false;
-  const bool added = X509_add_ext(certificate, extension, -1) == 1;
-  X509_EXTENSION_free(extension);
-  return added;
-}
-
-bool SetTime(ASN1_TIME* field, absl::Time time) {
-  return ASN1_TIME_set(field, absl::ToTimeT(time)) != nullptr;
-}
-
 absl::StatusOr<X509Ptr> MakeCertificate(EVP_PKEY* key, const std::vector<std::string>& hosts,
                                         absl::Time begin, absl::Time end) {
-  X509Ptr certificate(X509_new());
-  std::array<unsigned char, 16> serial;
-  if (certificate == nullptr || RAND_bytes(serial.data(), serial.size()) != 1) {
-    return Failure("make a certificate");
-  }
-  serial[0] &= 0x7f;  // not negative
-  const std::unique_ptr<BIGNUM, OpensslFree<BN_free>> number(
-      BN_bin2bn(serial.data(), serial.size(), nullptr));
-  X509_NAME* name = X509_get_subject_name(certificate.get());
-  const auto* organization = reinterpret_cast<const unsigned char*>("etcd");
+  ExtensionTexts extensions = {{NID_basic_constraints, "critical,CA:FALSE"},
+                               {NID_key_usage, "critical,digitalSignature,keyEncipherment"},
+                               {NID_ext_key_usage, "serverAuth,clientAuth"}};
   const std::string alt_names = SubjectAltNames(hosts);
-  const bool made =
-      X509_set_version(certificate.get(), X509_VERSION_3) == 1 &&
-      BN_to_ASN1_INTEGER(number.get(), X509_get_serialNumber(certificate.get())) != nullptr &&
-      SetTime(X509_getm_notBefore(certificate.get()), begin) &&
-      SetTime(X509_getm_notAfter(certificate.get()), end) &&
-      X509_set_pubkey(certificate.get(), key) == 1 &&
-      X509_NAME_add_entry_by_NID(name, NID_organizationName, MBSTRING_UTF8, organization, -1, -1,
-                                 0) == 1 &&
-      X509_set_issuer_name(certificate.get(), name) == 1 &&
-      AddExtension(certificate.get(), NID_basic_constraints, "critical,CA:FALSE") &&
-      AddExtension(certificate.get(), NID_key_usage,
-                   "critical,digitalSignature,keyEncipherment") &&
-      AddExtension(certificate.get(), NID_ext_key_usage, "serverAuth,clientAuth") &&
-      (alt_names.empty() || AddExtension(certificate.get(), NID_subject_alt_name, alt_names)) &&
-      X509_sign(certificate.get(), key, EVP_sha256()) > 0;
-  if (!made) return Failure("make a certificate");
-  return certificate;
+  if (!alt_names.empty()) extensions.emplace_back(NID_subject_alt_name, alt_names);
+  return IssueCertificate({"etcd", key}, {"etcd", key}, begin, end, extensions);
 }
 
 // The new content is complete on disk before it gets the name.

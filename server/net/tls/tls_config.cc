@@ -64,7 +64,7 @@ const Suite* FindSuite(const std::string& name) {
 }  // namespace
 
 absl::Status CheckTlsConfig(const TlsConfig& config, bool accepting) {
-  if ((config.cert_file.empty() || config.key_file.empty()) &&
+  if (config.secrets.empty() && (config.cert_file.empty() || config.key_file.empty()) &&
       (accepting || config.cert_file.empty() != config.key_file.empty())) {
     return absl::InvalidArgumentError(
         absl::StrCat("KeyFile and CertFile must both be present[key: ", config.key_file,

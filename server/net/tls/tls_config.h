@@ -26,6 +26,10 @@ struct TlsConfig {
   std::string trusted_ca_file;  // who may sign the other side; none: the system's authorities
   std::string crl_file;         // PEM or DER; serials which are refused, whoever signed the list
 
+  // Not empty: certificate and CAs come from these instead of files (derived_certificates.h), and
+  // no host name is checked.
+  std::vector<std::string> secrets;
+
   // --- who is let in
   bool client_cert_auth = false;  // trusted_ca_file alone switches it on too, as in etcd
   std::vector<std::string> allowed_cns;        // not empty: the other side's CN is one of them

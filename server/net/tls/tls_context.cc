@@ -11,6 +11,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/net/tls/certificate.h"
+#include "server/net/tls/derived_certificates.h"
 #include "server/net/tls/tls_verify.h"
 
 namespace etcdd::net {
@@ -95,6 +96,7 @@ class TlsContext::Files {
 
   // True when a file differs from what was seen last.
   bool AnyChange();
+  absl::Status DeriveFromSecrets();
   absl::Status ReadKey(base::FileSystem& fs);
   absl::Status ReadCa(base::FileSystem& fs);
   absl::Status ReadCrl(base::FileSystem& fs);
@@ -148,6 +150,7 @@ absl::Status TlsContext::Files::Open(base::FileSystem& fs) {
     ETCDD_LOG(kWarn, "ignoring cipher suites that are not supported any more",
               {{"cipher-suites", suites.missing}});
   }
+  if (!config_.secrets.empty()) ETCDD_RETURN_IF_ERROR(DeriveFromSecrets());
   AnyChange();  // Looked at before they are read: a change in between is found later.
   ETCDD_RETURN_IF_ERROR(ReadKey(fs));
   ETCDD_RETURN_IF_ERROR(ReadCa(fs));
@@ -243,6 +246,17 @@ void TlsContext::Files::LogKeyError(const absl::Status& status) const {
       server ? "failed to create peer certificate" : "failed to create client certificate";
   ETCDD_LOG(kWarn, absl::IsNotFound(status) ? absent : bad,
             {{"cert-file", cert_.path}, {"key-file", key_.path}, base::LogField(status)});
+}
+
+absl::Status TlsContext::Files::DeriveFromSecrets() {
+  if (config_.max_version == TlsVersion::k12 && ciphers_.find("ECDSA") == std::string::npos) {
+    return absl::InvalidArgumentError(
+        "--peer-tls-secret-file needs TLS 1.3, or an ECDSA suite in --cipher-suites");
+  }
+  ETCDD_ASSIGN_OR_RETURN(DerivedCertificates derived, DeriveCertificates(config_.secrets));
+  own_ = std::move(derived.own);
+  authorities_ = std::move(derived.authorities);
+  return absl::OkStatus();
 }
 
 absl::Status TlsContext::Files::ReadKey(base::FileSystem& fs) {
@@ -346,7 +360,7 @@ absl::Status TlsContext::Files::UseKey(SSL_CTX* context) const {
 
 absl::Status TlsContext::Files::UseCa(base::FileSystem& fs, SSL_CTX* context) {
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
-  if (ca_.path.empty()) {
+  if (ca_.path.empty() && config_.secrets.empty()) {
     // The system's CAs are read once, as in Go. Files that cannot be read are skipped, so a
     // reload could end up with none.
     if (const auto before = state()) {

@@ -91,13 +91,18 @@ CertificateFault FindFault(const std::vector<CertificatePtr>& shown, X509_STORE_
   if (const std::string fault = KeyRefusal(shown, proven); !fault.empty()) {
     return {X509_V_ERR_CERT_REJECTED, kNotVerified + fault};
   }
-  if (facts.dialing) {
+  const bool uses_secrets = !facts.config->secrets.empty();
+  if (facts.dialing && !uses_secrets) {
     if (const std::string fault = HostFault(leaf, facts.hostname); !fault.empty()) {
       return {X509_V_ERR_HOSTNAME_MISMATCH, kNotVerified + fault};
     }
   }
   const CertificateUse use = facts.dialing ? CertificateUse::kServer : CertificateUse::kClient;
   const CertificateFault fault = ChainFault(shown, store, use, base::NewSystemClock()->Wall());
+  if (fault.any() && uses_secrets) {
+    return {fault.error,
+            absl::StrCat(kNotVerified, "the peer has no secret of this --peer-tls-secret-file")};
+  }
   if (fault.any()) return {fault.error, kNotVerified + fault.text};
   if (facts.revoked != nullptr) {
     std::string revoked = FindRevoked(shown, *facts.revoked);

@@ -34,7 +34,10 @@ class ConfigurationPageTest(reader.PageTest):
 
     def test_a_cluster(self):
         machines = self.three()
-        self.follow(self.below("Bootstrap a cluster"), *machines)
+        *secret, variables, start = self.below("Bootstrap a cluster")
+        self.follow(secret, machines[0])
+        self.follow([variables, start], *machines)
+        self.assertNotEqual(machines[0].run("curl -skf https://10.0.0.2:2380/version")[0], 0)
         machines[0].insist("etcdctl --endpoints 10.0.0.1:2379 put k v")
         self.assert_value(machines[0], "k", "v", "10.0.0.3:2379")
 

@@ -18,6 +18,9 @@ class SecurityPageTest(reader.PageTest):
         m.end()
         m.do("rm -r default.etcd")
         self.follow(self.below("TLS between members"), m)
+        self.assertNotEqual(m.run("curl -skf https://10.0.0.1:2380/version")[0], 0)
+        m.end()
+        self.follow(self.below("Use your own peer certificates"), m)
         ask = "curl -sf --cacert ca.crt https://10.0.0.1:2380/version"
         self.assertNotEqual(m.run(ask)[0], 0)
         m.do(ask + " --cert peer.crt --key peer.key")

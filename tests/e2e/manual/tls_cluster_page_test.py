@@ -17,7 +17,8 @@ class TlsClusterPageTest(reader.PageTest):
         ask = "curl -sf --cacert ca.crt https://m1:{}/version"
         as_admin = " --cert admin.crt --key admin.key"
         desk.do(ask.format(2379) + as_admin)
-        for refused in ask.format(2379), ask.format(2380), ask.format(2380) + as_admin:
+        peer = ask.format(2380) + " --insecure"
+        for refused in ask.format(2379), peer, peer + as_admin:
             self.assertNotEqual(desk.run(refused)[0], 0, refused)
         machines[0].do("curl -sf 127.0.0.1:2381/readyz")
 

@@ -503,7 +503,13 @@ class AutoAccidents {
     fleet_.SetList(&spare, size());
     server::Config flags = spare.member->settings().flags;
     flags.initial_cluster.push_back({flags.name, flags.initial_advertise_peer_urls});
-    (OneIn(2) ? flags.initial_cluster_token : flags.join_secret) += "x";
+    if (OneIn(2)) {
+      flags.initial_cluster_token += "x";
+    } else if (flags.join_secret.empty() && !flags.peer_tls.secrets.empty()) {
+      flags.peer_tls.secrets = {"another peer secret"};
+    } else {
+      flags.join_secret += "x";
+    }
     RunSpare(flags);
   }
 

@@ -35,6 +35,7 @@ Fleet::Fleet(uint64_t seed, bool is_verbose)
   common.flags.initial_cluster_state = "auto";
   common.flags.learners_max = random().Uniform(2) == 0 ? 1 : kMachines;
   if (random().Uniform(2) == 0) common.flags.join_secret = "sixteen bytes or more";
+  if (seed % 2 == 0) common.flags.peer_tls.secrets = {"the new peer secret"};
   for (int index = 0; index <= kMachines; ++index) machines_.push_back(MakeMachine(index, common));
   Tick();
 }
@@ -45,6 +46,9 @@ Fleet::~Fleet() {
 
 Machine Fleet::MakeMachine(int index, MemberSettings settings) {
   settings.index = index;
+  // The cluster is in the middle of a rotation.
+  std::vector<std::string>& secrets = settings.flags.peer_tls.secrets;
+  if (!secrets.empty() && index % 2 == 0) secrets.insert(secrets.begin(), "the old peer secret");
   DrawSizes(random(), &settings);
   settings.read_archive = [this, index] {
     const bool is_filled =

@@ -186,6 +186,13 @@ void FillMember(const FlagValues& values, Config* config) {
   config->unsafe_no_fsync = values.Bool("unsafe-no-fsync");
   config->force_new_cluster = values.Bool("force-new-cluster");
   config->force_bump_revisions = values.Uint("force-new-cluster-bump-amount");
+  config->leader_priority = values.Uint("leader-priority");
+  config->standby = values.Bool("standby");
+  // Clients have usually seen revisions that a standby lacks.
+  constexpr uint64_t kFailoverBumpRevisions = 1'000'000'000;
+  if (config->standby && !values.Given("force-new-cluster-bump-amount")) {
+    config->force_bump_revisions = kFailoverBumpRevisions;
+  }
   config->take_over_etcd_data = values.Bool("take-over-etcd-data");
   config->io_threads = values.Int("io-threads");
   config->memory_limit_bytes = values.Uint("memory-limit-bytes");

@@ -257,7 +257,12 @@ constexpr FlagRow kFlags[] = {
      "machine's memory"},
     {"force-new-cluster-bump-amount", T::kUint, "0", "", G::kOwn, S::kWorks,
      "with --force-new-cluster, raise the revision by this amount and mark it compacted, so that "
-     "watchers list again"},
+     "watchers list again; with --standby the default is 1000000000"},
+    {"leader-priority", T::kUint, "0", "", G::kOwn, S::kWorks,
+     "leadership moves to the healthy voter with the highest priority; any voter can be elected"},
+    {"standby", T::kBool, "false", "", G::kOwn, S::kWorks,
+     "stay a learner, for a manual failover with --force-new-cluster; needs "
+     "--initial-cluster-state=auto"},
     {"backup-url", T::kString, "", "", G::kOwn, S::kWorks,
      "enable continuous backup, for point-in-time recovery, to file:///PATH or s3://BUCKET/PREFIX; "
      "use the same on all members"},

@@ -128,7 +128,13 @@ class Resizer {
         client.Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), &overview);
     for (const v1::MemberOverview& member : overview.members()) {
       if (!member.is_reachable()) down_.insert(member.id());
+      if (member.vitals().is_standby()) standbys_.insert(member.id());
     }
+    const auto staying_standbys =
+        std::ranges::count_if(listed_.members(), [this](const Member& one) {
+          return one.islearner() && standbys_.contains(one.id()) && Stays(one);
+        });
+    voters_min_ = std::min<int64_t>(voters_min_, std::ssize(wanted_) - staying_standbys);
     // etcd does not tell who is down.
     return absl::IsUnimplemented(asked) ? absl::OkStatus() : asked;
   }
@@ -170,7 +176,7 @@ class Resizer {
   bool PromoteOne(client::Client& client) const {
     for (const Member& member : listed_.members()) {
       if (!member.islearner() || member.clienturls().empty() || down_.contains(member.id()) ||
-          old_learners_.contains(member.id())) {
+          old_learners_.contains(member.id()) || standbys_.contains(member.id())) {
         continue;
       }
       etcdserverpb::MemberPromoteRequest promote;
@@ -210,7 +216,8 @@ class Resizer {
   uint64_t cluster_id_ = 0;                   // of the first answer
   std::vector<std::string> told_by_learner_;  // client URLs of voters
   std::set<uint64_t> down_;
-  // These two are fixed by the first list.
+  std::set<uint64_t> standbys_;
+  // These two follow from the first list.
   std::set<uint64_t> old_learners_;
   int64_t voters_min_ = 0;
 };
@@ -265,7 +272,8 @@ absl::Status Resize(const ResizeFlags& flags, const Connection& connection) {
     }
     ETCDD_ASSIGN_OR_RETURN(client, NextClient(*client, resizer, *clock));
   }
-  std::printf("the cluster lists the %zu members of --members\n", wanted->size());
+  std::printf("the cluster lists the %zu member%s of --members\n", wanted->size(),
+              wanted->size() == 1 ? "" : "s");
   return absl::OkStatus();
 }
 

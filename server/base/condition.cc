@@ -110,6 +110,9 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Run a time service on all machines."},
       {"settings_differ", kWarning, "Members run with different settings.",
        "Give all members the same, and restart them one at a time."},
+      {"standby_votes", kWarning, "The member has --standby, but it is a voter.",
+       "After a failover or a promotion, remove the flag. To make it a standby, start it with an "
+       "empty data directory (docs/sites.md)."},
       {"force_flag_set", kWarning,
        "The member was started with --force-new-cluster. Its next start may remove all others.",
        "Remove the flag, and restart the member."},

@@ -52,6 +52,7 @@ enum class ConditionKind : uint8_t {
   kCertificateExpiresSoon,
   kClockSkew,
   kSettingsDiffer,
+  kStandbyVotes,
   kForceFlagSet,
   kOtherData,
   kMemberReplaced,

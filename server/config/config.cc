@@ -195,6 +195,7 @@ absl::Status Config::Validate() const {
   if (backup.restores_if_empty && (!IsAuto() || backup.url.empty())) {
     return Invalid("--backup-restore-if-empty needs --backup-url and --initial-cluster-state=auto");
   }
+  if (standby && !IsAuto()) return Invalid("--standby needs --initial-cluster-state=auto");
   if (io_threads < -1 || io_threads > kIoThreadsMax) {
     return Invalid("--io-threads must be from -1 to ", kIoThreadsMax, " (set to ", io_threads, ")");
   }

@@ -135,6 +135,8 @@ struct Config {
   bool pre_vote = true;
   bool strict_reconfig_check = true;
   uint64_t learners_max = 1;
+  uint64_t leader_priority = 0;
+  bool standby = false;  // as a learner, it does not ask for a vote
   bool unsafe_no_fsync = false;
   bool force_new_cluster = false;
   uint64_t force_bump_revisions = 0;  // counts only with force_new_cluster

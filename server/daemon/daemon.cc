@@ -46,6 +46,7 @@
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/repair.h"
 #include "server/lifecycle/restart_loop.h"
+#include "server/member/cluster/leader_priority.h"
 #include "server/member/etcd_server.h"
 #include "server/member/status/overview.h"
 #include "server/metrics/server_metrics.h"
@@ -340,6 +341,7 @@ class Daemon {
     NotifyServiceManager("STOPPING=1", [](const absl::Status&) {});
     auto_compactor_->Stop();
     corruption_checker_->Stop();
+    server_->leader_priority().Stop();
     clients_.Drain(server_->options().RequestTimeout(), [this] {
       server_->leadership().HandOver([this] { backup_.Finish([this] { End(); }); });
     });

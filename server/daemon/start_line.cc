@@ -41,6 +41,8 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"member-dir", dir.MemberDir()},
        {"force-new-cluster", config.force_new_cluster},
        {"force-new-cluster-bump-amount", config.force_bump_revisions},
+       {"leader-priority", config.leader_priority},
+       {"standby", config.standby},
        {"heartbeat-interval", base::LogDuration(absl::Milliseconds(config.heartbeat_interval_ms))},
        {"election-timeout", base::LogDuration(absl::Milliseconds(config.election_timeout_ms))},
        {"initial-election-tick-advance", config.initial_election_tick_advance},

@@ -97,8 +97,10 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
                         : std::nullopt);
     }
     if (name == kNonLearner) {
-      return End(i, server_->is_learner() ? std::optional<std::string>("not supported for learner")
-                                          : std::nullopt);
+      // A standby is ready once it has caught up, which the linearizable read shows.
+      const bool may_be_learner = server_->is_standby() && path_ == "/readyz";
+      if (!server_->is_learner() || may_be_learner) return End(i, std::nullopt);
+      return End(i, "not supported for learner");
     }
     if (name == kDisk) return End(i, server_->disk().Stall());
     ETCDD_CHECK(name == kSerializableRead || name == kLinearizableRead);

@@ -81,6 +81,10 @@ std::string FindOtherData(base::FileSystem& fs, const DataDir& dir, const Direct
 
 }  // namespace
 
+std::string NoForceMarkPath(const Config& config) {
+  return base::JoinPath(DataDir(config.data_dir).SnapDir(), "etcdd.no-force");
+}
+
 absl::StatusOr<DirectoryState> ReadDirectory(base::FileSystem& fs, const Config& config,
                                              bool is_locked) {
   const DataDir dir(config.data_dir, config.wal_dir);
@@ -98,6 +102,7 @@ absl::StatusOr<DirectoryState> ReadDirectory(base::FileSystem& fs, const Config&
 
   ETCDD_ASSIGN_OR_RETURN(state.owner, repair::FindOwner(fs, dir));
   ReadLogState(fs, config, dir, &state);
+  state.has_no_force_mark = fs.Exists(NoForceMarkPath(config));
   state.other_data = FindOtherData(fs, dir, state);
   ETCDD_ASSIGN_OR_RETURN(std::optional<repair::Damage> note, repair::ReadNote(fs, dir));
   if (!note.has_value()) return state;

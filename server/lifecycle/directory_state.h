@@ -17,6 +17,7 @@
 //   snap/etcdd.restored     no repair may replace the files         from a restore until it serves
 //   snap/etcdd.owner        who has served from here, and where     once it has served
 //   snap/etcdd.bootstrap    which history of the cluster this is    after the WAL
+//   snap/etcdd.no-force     --force-new-cluster is left over        until a start without it
 //   snap/etcdd.timeline     which timeline of the archive this is   with --backup-url
 //
 // The legal combinations, which a crash can leave:
@@ -91,6 +92,7 @@ struct DirectoryState {
   bool is_locked = false;
   Log log = Log::kNone;
   Note note = Note::kNone;
+  bool has_no_force_mark = false;
   repair::Damage noted;  // the note's content
   std::optional<repair::Owner> owner;
   // The path of a second member directory in or above the data directory; empty: there is none.
@@ -103,6 +105,8 @@ struct DirectoryState {
   bool HasOneVoter() const { return members.voters.size() == 1; }
   bool IsAlone() const { return members.others.empty() && !members.voters.empty(); }
 };
+
+std::string NoForceMarkPath(const Config& config);
 
 // Changes nothing. An error: the files cannot be read, a volume hides them, or they break
 // invariant 1.

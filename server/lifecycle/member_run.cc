@@ -22,6 +22,7 @@ namespace {
 
 // A member that has joined its cluster again asks this often for its vote.
 constexpr absl::Duration kRejoinInterval = absl::Seconds(1);
+constexpr absl::Duration kForceRepeatableFor = absl::Minutes(5);
 constexpr absl::Duration kPeerWatchInterval = absl::Seconds(1);
 constexpr absl::Duration kStoredPollInterval = absl::Milliseconds(10);
 constexpr absl::Duration kReplacementReportedFor = absl::Hours(1);
@@ -46,19 +47,18 @@ MemberRun::MemberRun(Config* config, Parts parts)
 
 void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
   server_->Start([this, on_ready = std::move(on_ready)]() mutable {
-    if (archived_revision_ > server_->store().revision()) {
-      ETCDD_LOG(
-          kWarn,
-          "the archive holds newer writes than this forced member; to keep them, stop it and run "
-          "`etcddutl backup restore --timeline NAME` with the timeline that ends at this "
-          "archive-revision in `etcddutl backup list`",
-          {{"archive-revision", archived_revision_}, {"revision", server_->store().revision()}});
-    }
+    WarnOfLostWrites();
     if (is_isolated()) return RestartForBump();
     served_ = true;
     RecordOwner();
     on_ready();
     if (config_.initial_cluster.size() > 1) WatchPeers();
+    if (history_.is_force_ignored) DisableForceLater();
+    if (config_.standby) {
+      if (rejoins_.has_value()) EndRejoin([] {});
+      if (!server_->is_learner()) DialFormerVoters();
+      return;
+    }
     // Without `auto`, a learner that an operator has added is the operator's to promote.
     if (rejoins_ && (rejoins_->added_again || rejoins_->stays_learner.value_or(false))) {
       EndRejoin([] {});
@@ -94,6 +94,55 @@ void MemberRun::Close() {
   // The next run checks that the database has the entries.
   if (server_ != nullptr && is_isolated()) server_->store().backend()->Flush().IgnoreError();
   server_.reset();
+}
+
+void MemberRun::WarnOfLostWrites() const {
+  if (config_.standby && (is_isolated() || action_ == StartAction::kForce)) {
+    ETCDD_LOG(kWarn,
+              "failover: writes after last-revision are lost; keep the old site stopped, since it "
+              "may have its own quorum",
+              {{"last-revision", server_->store().revision()}});
+  }
+  if (archived_revision_ > server_->store().revision()) {
+    ETCDD_LOG(
+        kWarn,
+        "the archive holds newer writes than this forced member; to keep them, stop it and run "
+        "`etcddutl backup restore --timeline NAME` with the timeline that ends at this "
+        "archive-revision in `etcddutl backup list`",
+        {{"archive-revision", archived_revision_}, {"revision", server_->store().revision()}});
+  }
+}
+
+void MemberRun::DisableForceLater() {
+  parts_.server.strand->PostAfter(kForceRepeatableFor, [this] {
+    if (server_->stopped()) return;
+    // A learner does not notice that its leader is gone.
+    server_->LinearizableRead([this](const absl::Status& read) {
+      if (server_->stopped()) return;
+      if (!read.ok()) return DisableForceLater();
+      parts_.server.background->Post([this] {
+        const absl::Status written = base::WriteDurably(fs_, NoForceMarkPath(config_), "");
+        if (!written.ok()) ETCDD_LOG(kWarn, "failed to write a note", {base::LogField(written)});
+      });
+    });
+  });
+}
+
+void MemberRun::DialFormerVoters() {
+  if (server_->stopped()) return;
+  const std::vector<membership::Member> members = server_->cluster().members();
+  for (const membership::Member& listed : OtherMembers(config_)) {
+    const auto is_it = [&](const membership::Member& one) {
+      return one.HasAnyOf(listed.peer_urls);
+    };
+    if (std::ranges::any_of(members, is_it)) continue;
+    PeerRequest question{"GET", kIdentityPath, {}, {}, {}};
+    question.headers = {
+        {membership::kClusterIdHeader, base::LogId(server_->identity().cluster_id)}};
+    host_.peer_client()->Ask(listed.peer_urls, std::move(question),
+                             config_.timeouts().QuestionAtStart(), [](const auto&) {});
+  }
+  parts_.server.strand->PostAfter(joining::kRetryInterval / 2, [this] { DialFormerVoters(); });
 }
 
 void MemberRun::RestartForBump() {

@@ -40,6 +40,7 @@ namespace etcdd::server {
 // What a process remembers from one run of its member to the next.
 struct RunHistory {
   bool has_force_flag = false;
+  bool is_force_ignored = false;
   bool is_force_spent = false;            // the flag counts once: it was used or ignored
   std::optional<ForcedEntry> bump_after;  // the result of StartAction::kApplyForcedLog
   // The last run has stopped since its data is left over: its members, and its peers' answers.
@@ -143,6 +144,13 @@ class MemberRun {
 
   // Ends a run that is isolated.
   void RestartForBump();
+  void WarnOfLostWrites() const;
+  // An operator may repeat a refused --force-new-cluster. But a flag that stays while the cluster
+  // works is left over, and must not force at a later start that finds no quorum.
+  void DisableForceLater();
+  // Repeats itself after a failover. The former voters may not list the standby. If they return
+  // empty, only this tells them not to found a cluster.
+  void DialFormerVoters();
   // Repeats itself. It asks the listed peers while this member is alone in its cluster.
   void WatchPeers();
   void OnSurvey(Survey peers);

@@ -64,6 +64,9 @@ absl::Status MemberRun::Open() {
   history_.is_force_spent = !is_isolated();
   history_.member_id = server_->identity().member_id;
   place_ = repair::FindPlace(host_, dir_);
+  if (facts_.directory.has_no_force_mark && !history_.has_force_flag) {
+    ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs_, NoForceMarkPath(config_)));
+  }
   if (!doubted_note_.has_value()) return absl::OkStatus();
   ETCDD_LOG(kWarn, "the damage that an earlier run has noted is not there; this member goes on",
             {{"error", std::exchange(doubted_note_, std::nullopt)->found}});
@@ -103,6 +106,7 @@ absl::Status MemberRun::Act(const StartStep& step) {
                 {base::LogField(step.reason)});
       config_.force_new_cluster = false;
       history_.is_force_spent = true;
+      history_.is_force_ignored = true;
       return absl::OkStatus();
     case kOpenDatabase:
       return OpenStorage();

@@ -20,6 +20,8 @@ EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory
   options.pre_vote = config.pre_vote;
   options.initial_election_tick_advance = config.initial_election_tick_advance;
   options.learners_max = config.learners_max;
+  options.leader_priority = config.leader_priority;
+  options.standby = config.standby;
   options.strict_reconfig_check = config.strict_reconfig_check;
   if (config.IsAuto()) {
     options.join_rules = {config.JoinKey(), !config.join_secret.empty(),

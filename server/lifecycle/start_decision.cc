@@ -27,6 +27,24 @@ bool ProvesQuorum(const repair::LogFacts& log, const Survey& peers) {
   return !log.others.empty() && 2 * running.size() > log.voters.size();
 }
 
+// An error: the files show that --force-new-cluster is not meant for this start.
+absl::Status CheckForceIsMeant(const Config& config, const DirectoryState& dir) {
+  if (dir.has_no_force_mark) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the flag is left over from an earlier start. To force this member, delete ",
+                     NoForceMarkPath(config), " and start it again"));
+  }
+  if (!config.standby) return absl::OkStatus();
+  const bool votes = dir.members.voters.contains(dir.members.member_id);
+  const bool last_served_with_others = dir.owner.has_value() && !dir.owner->peer_urls.empty();
+  // A voter that is alone and has not served so repeats an interrupted failover.
+  if (last_served_with_others && (!votes || dir.IsAlone())) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat(votes ? "this standby is a voter already" : "this standby has never caught up",
+                   ". To force it anyway, remove --standby and give "
+                   "--force-new-cluster-bump-amount"));
+}
+
 // What the peers change for a member with `auto` and a WAL. nullopt: nothing.
 std::optional<StartStep> DecideByPeers(const Config& config, const StartFacts& facts) {
   using enum StartAction;
@@ -34,6 +52,9 @@ std::optional<StartStep> DecideByPeers(const Config& config, const StartFacts& f
   const bool may_be_leftover = dir.HasOneVoter() && config.initial_cluster.size() > 1;
   const bool may_force = config.force_new_cluster && !facts.has_applied_forced_log;
   if (!may_be_leftover && !may_force) return std::nullopt;
+  if (const absl::Status meant = CheckForceIsMeant(config, dir); may_force && !meant.ok()) {
+    return StartStep{kIgnoreForce, meant};
+  }
   if (!facts.peers.has_value()) return StartStep{kAskPeers};
   if (may_be_leftover) {
     const absl::Status leftover = CheckNotLeftOver(config, dir.members.own_urls, *facts.peers);

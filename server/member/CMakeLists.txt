@@ -16,8 +16,10 @@ etcdd_library(
     admission/read_admission.cc
     admission/write_costs.cc
     cluster/bootstrap_agreement.cc
+    cluster/leader_priority.cc
     cluster/leadership.cc
     cluster/members.cc
+    cluster/standbys.cc
     cluster/versions.cc
     leases/lease_backlog.cc
     leases/lease_batcher.cc
@@ -65,9 +67,11 @@ etcdd_library(
     admission/read_admission.h
     admission/write_costs.h
     cluster/bootstrap_agreement.h
+    cluster/leader_priority.h
     cluster/leadership.h
     cluster/members.h
     cluster/stall_watch.h
+    cluster/standbys.h
     cluster/versions.h
     leases/lease_backlog.h
     leases/lease_batcher.h

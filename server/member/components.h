@@ -27,6 +27,7 @@ class CompactionRunner;
 class Defragmenter;
 class DiskWatch;
 class KeyUsage;
+class LeaderPriority;
 class Leases;
 class Maintenance;
 class MemberEvents;
@@ -38,6 +39,7 @@ class QuotaChanges;
 class ReadAdmission;
 class Reads;
 class SnapshotProvider;
+class Standbys;
 class Top;
 class Users;
 class Writes;
@@ -90,6 +92,8 @@ struct Components {
   std::unique_ptr<DiskWatch> disk;
   std::unique_ptr<Top> top;
   std::unique_ptr<Overview> overview;
+  std::unique_ptr<LeaderPriority> leader_priority;
+  std::unique_ptr<Standbys> standbys;
   std::unique_ptr<Proposals> proposals;
 
   absl::AnyInvocable<void()> on_ready;  // from Start until the member is ready

@@ -14,7 +14,9 @@
 #include "server/config/version.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/bootstrap_agreement.h"
+#include "server/member/cluster/leader_priority.h"
 #include "server/member/cluster/members.h"
+#include "server/member/cluster/standbys.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/member_events.h"
@@ -45,6 +47,10 @@ constexpr uint64_t kAppendBytesMax = 1 << 20;
 constexpr uint64_t kInflightAppendsMax = 512;
 // In this time connections to the others stand, if they run.
 constexpr absl::Duration kPeersAwaited = absl::Seconds(5);
+
+bool NeverCampaigns(const EtcdServerOptions& options) {
+  return options.joined_release && options.joined_release->level == membership::kEtcd34;
+}
 
 }  // namespace
 
@@ -104,7 +110,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
                       options_.RequestTimeout(), options_.fast_lease_keep_alive});
   own_.members = std::make_unique<Members>(
       Members::Parts{parts_.strand, parts_.clock, &own_.state->cluster(), &own_.network,
-                     own_.metrics, this},
+                     own_.metrics, this, [this] { return UncountedLearners(); }},
       Members::Options{options_.name, options_.client_urls, options_.strict_reconfig_check,
                        options_.tick_interval, options_.RequestTimeout(), options_.joined_release,
                        options_.learners_max, options_.join_rules.has_value()});
@@ -112,7 +118,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
       Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &own_.network, own_.metrics, this,
                         [this](auto done) { own_.leases->WhenTimesAreHandedOver(std::move(done)); },
                         [this] { return own_.raft->Status(); },
-                        [this] { return own_.apply->HeldByStorage(); }},
+                        [this] { return own_.apply->HeldByStorage(); },
+                        [this](uint64_t id) { return own_.leader_priority->RankOf(id); }},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
                           options_.RequestTimeout()});
   own_.versions = std::make_unique<Versions>(
@@ -155,8 +162,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   config.inflight_bytes_max = limits.inflight_bytes;
   config.check_quorum = true;
   config.pre_vote = options_.pre_vote;
-  config.never_campaigns =
-      options_.joined_release && options_.joined_release->level == membership::kEtcd34;
+  config.never_campaigns = NeverCampaigns(options_);
   config.proposals_carry_term = true;
   config.step_down_on_removal = true;
   config.random = parts_.random;
@@ -306,6 +312,24 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
                                                    [this] { return own_.raft->WalWait(); },
                                                    [this] { return own_.apply->StorageWait(); }},
                                   options_.timeouts().election);
+  own_.leader_priority = std::make_unique<LeaderPriority>(
+      LeaderPriority::Parts{parts_.clock, this, &own_.overview->last(),
+                            [this] { return CanLead(); }},
+      LeaderPriority::Options{own_.identity.member_id, options_.leader_priority,
+                              options_.timeouts().election});
+  own_.standbys = std::make_unique<Standbys>(this, &own_.overview->last());
+}
+
+bool EtcdServer::CanLead() const {
+  const absl::Duration disk_wait = std::max(own_.raft->WalWait(), own_.apply->HeldByStorage());
+  return ready() && !is_learner() && !NeverCampaigns(options_) &&
+         disk_wait < options_.timeouts().election / 2;
+}
+
+// Older programs apply their own limit to an addition, and count every learner.
+std::vector<uint64_t> EtcdServer::UncountedLearners() const {
+  if (own_.versions->beside_etcd() || own_.versions->MayBeBesideFirstRelease()) return {};
+  return own_.standbys->Ids();
 }
 
 void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) {
@@ -446,6 +470,8 @@ void EtcdServer::Housekeeping() {
     own_.no_space->OnTick();
     own_.quota_changes->OnTick();
     own_.overview->OnTick();
+    own_.leader_priority->OnTick();
+    own_.standbys->OnTick();
     absl::Duration deadline = parts_.clock->Monotonic();
     if (own_.apply->blocked_by_wal()) {
       // Requests time out early, so that their clients turn to another member. A proposal still

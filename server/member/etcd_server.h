@@ -16,6 +16,7 @@
 // neither a network library nor RocksDB, so the simulator runs this very code.
 
 #include <memory>
+#include <vector>
 
 #include "server/base/lifetime.h"
 #include "server/member/local_member.h"
@@ -55,6 +56,7 @@ class EtcdServer final : public LocalMember {
   Leases& leases() const { return *own_.leases; }
   Users& users() const { return *own_.users; }
   Members& members() const { return *own_.members; }
+  LeaderPriority& leader_priority() const { return *own_.leader_priority; }
   Versions& versions() const { return *own_.versions; }
   Overview& overview() const { return *own_.overview; }
   SnapshotProvider& images() const { return *own_.images; }
@@ -71,6 +73,8 @@ class EtcdServer final : public LocalMember {
   // Gauges are read on the strand, for each request of /metrics.
   void AddGauges();
   void FastForwardElection();
+  bool CanLead() const;
+  std::vector<uint64_t> UncountedLearners() const;
   void BecomeReady();
   void Housekeeping();
   void StopAsRemoved();

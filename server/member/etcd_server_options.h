@@ -40,6 +40,8 @@ struct EtcdServerOptions {
   bool pre_vote = true;
   bool initial_election_tick_advance = true;
   size_t learners_max = 1;
+  uint64_t leader_priority = 0;
+  bool standby = false;
   bool strict_reconfig_check = true;
   std::optional<membership::JoinRules> join_rules;  // with --initial-cluster-state=auto
   uint64_t snapshot_count = 10000;

@@ -65,6 +65,7 @@ class LocalMember : public MemberCore {
   bool expects_leader() const { return own_.leadership->ExpectsLeader(); }
   bool is_leader() const final { return own_.raft->node().state() == raft::StateType::kLeader; }
   bool is_learner() const { return own_.raft->node().IsLearner(); }
+  bool is_standby() const { return own_.options.standby && is_learner(); }
   uint64_t raft_term() const final { return own_.raft->node().term(); }
   bool ready() const { return own_.on_ready == nullptr; }  // after Start
   bool stopped() const final { return own_.stopped; }

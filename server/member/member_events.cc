@@ -8,6 +8,7 @@
 #include "server/apply/quota.h"
 #include "server/base/failpoint.h"
 #include "server/member/cluster/bootstrap_agreement.h"
+#include "server/member/cluster/leader_priority.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/memory_accounting.h"
@@ -24,6 +25,10 @@ void MemberEvents::OnMessage(raft::Message message) {
   if (message.type == raft::MessageType::kHeartbeatResp && message.term == member_.raft_term()) {
     own_.leases->OnHeartbeatAnswer(message.from);
     own_.leadership->OnHeartbeatAnswer(message.from);
+  }
+  if (message.type == raft::MessageType::kVote &&
+      message.context.view() == raft::kCampaignTransfer) {
+    own_.leader_priority->OnTransfer(message.from, message.term);
   }
   own_.raft->Step(std::move(message));
 }
@@ -60,6 +65,7 @@ void MemberEvents::OnSoftState(const raft::SoftState& state) {
     return;
   }
   own_.leases->OnLeader(state.leader);
+  own_.leader_priority->OnLeader(state.leader);
   if (state.leader == member_.leader()) return;
   own_.leadership->OnLeader(state.leader);
   if (member_.has_leader()) own_.reader->OnNewLeader();

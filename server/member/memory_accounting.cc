@@ -97,8 +97,11 @@ void MemoryAccounting::OnTick() {
   Measure();
   base::ClientMemory& clients = *own_.host.clients;
   clients.watches_wait = own_.watch_hub->stats().waits_for_memory;
-  // A member with less memory than others must not be sent what it cannot hold.
-  if (index_guard_.state() == IndexGuard::State::kFull) own_.no_space->Raise(/*cost=*/0, [] {});
+  // A member with less memory than others must not be sent what it cannot hold. But a standby
+  // never stops the voters' writes.
+  if (index_guard_.state() == IndexGuard::State::kFull && !member_.is_standby()) {
+    own_.no_space->Raise(/*cost=*/0, [] {});
+  }
   if (own_.budget.limit_bytes == 0) return;
   clients.DisconnectLargest(static_cast<int64_t>(OpenBytesMax(member_bytes_)));
   if (own_.host.process_bytes == nullptr) return;

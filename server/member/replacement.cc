@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <iterator>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -223,10 +222,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
       return std::ranges::is_permutation(one.peer_urls, joiner.peer_urls);
     };
     return std::ranges::any_of(cluster_.members(), is_same) ||
-           std::ranges::any_of(cluster_.removed_ids(), [&](uint64_t id) {
-             const membership::Member* const vacancy = members_.Vacancy(id);
-             return vacancy != nullptr && is_same(*vacancy);
-           });
+           std::ranges::any_of(members_.vacancies(), is_same);
   }
 
   // --max-learners limits growth. A replacement adds no member, so other learners do not delay it.
@@ -236,13 +232,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     if (by_flag == 0 || versions_.beside_etcd() || versions_.MayBeBesideFirstRelease()) {
       return std::min<uint64_t>(by_flag, 1);
     }
-    const auto was_here = [&](uint64_t id) {
-      const membership::Member* const vacancy = members_.Vacancy(id);
-      return vacancy != nullptr && vacancy->HasAnyOf(place.peer_urls);
-    };
-    const bool replaces = cluster_.member(place.id) != nullptr ||
-                          std::ranges::any_of(cluster_.removed_ids(), was_here);
-    return replaces ? UINT32_MAX : by_flag;
+    return HadPlace(place) ? UINT32_MAX : by_flag;
   }
 
   absl::Status CheckRoomForLearner(const membership::Member& former) const {
@@ -256,10 +246,12 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     std::erase(taken, former.id);
     // A vacancy is promised a learner. Two vacancies must not wait for each other.
     if (cluster_.member(former.id) != nullptr) {
-      std::ranges::copy_if(cluster_.removed_ids(), std::back_inserter(taken),
-                           [this](uint64_t id) { return members_.Vacancy(id) != nullptr; });
+      for (const membership::Member& vacancy : members_.vacancies()) taken.push_back(vacancy.id);
     }
     if (taken.size() < room) return absl::OkStatus();
+    // The advice must not be to promote a standby.
+    std::ranges::stable_partition(
+        taken, [this](uint64_t one) { return std::ranges::count(members_.standbys(), one) == 0; });
     const std::string id = base::LogId(taken.front());
     return absl::UnavailableError(absl::StrCat(
         "the cluster has no room for another learner. ",

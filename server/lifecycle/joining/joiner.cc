@@ -40,6 +40,7 @@ constexpr char kRemovedPrefix[] = "this member waits to be added again, attempt 
 // Follows the proof of an empty member. etcdd 1.0 always consents, and sends the last form.
 const char* ConsentText(Consent consent) {
   if (consent == Consent::kNothing) return ", no consent, attempt ";
+  if (consent == Consent::kWithoutIt) return ", a standby, attempt ";
   return consent == Consent::kRestore ? ", only a restore, attempt " : ", attempt ";
 }
 
@@ -255,6 +256,7 @@ class Joiner {
     peer->members = membership::MembersFromJson(reply->body).value_or(std::vector<Member>());
     if (!peer->members.empty()) peer->cluster_id = membership::MemberIdFromText(reply->cluster_id);
     if (peer->cluster_id == 0) peer->problem = "it names no members of its cluster yet";
+    if (reply->sender.bootstrap.known()) peer->bootstrap_id = reply->sender.bootstrap.value;
     peer->is_current = peer->cluster_id != 0 && read.ok() && read->status == 200;
     if (std::ranges::count(peer->members, self_.former_id, &Member::id) > 0) return;
     for (const Member& member : peer->members) {
@@ -282,7 +284,8 @@ class Joiner {
     }
     peer->empty_id = id;
     peer->consent = Consent::kNothing;
-    for (const Consent consent : {Consent::kRestore, Consent::kRestoreOrFound}) {
+    for (const Consent consent :
+         {Consent::kRestore, Consent::kRestoreOrFound, Consent::kWithoutIt}) {
       if (text.starts_with(proof + ConsentText(consent))) peer->consent = consent;
     }
     peer->problem = text.substr(colon + 2);

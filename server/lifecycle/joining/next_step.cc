@@ -211,6 +211,7 @@ Step Found(const Config& config, const View& view) {
       return {kWait, absl::StrCat("it finds no cluster, and founds none until all members of ",
                                   "--initial-cluster say that they are empty; ", Problems(view))};
     }
+    if (peer.consent == Consent::kWithoutIt) continue;
     founders.push_back({peer.empty_id, peer.name, peer.urls, {}});
   }
   if (view.dialled_by != 0) {
@@ -221,6 +222,10 @@ Step Found(const Config& config, const View& view) {
   if (!view.self.other_data.empty()) {
     return {kWait, absl::StrCat("its volume holds other data in ", view.self.other_data,
                                 ". Correct --data-dir, or move that data away")};
+  }
+  if (config.standby) {
+    return {.reason = "it is a standby, and waits for the voters of --initial-cluster",
+            .consent = Consent::kWithoutIt};
   }
   if (!view.is_unchanged) return {kWait, "it checks again that all members are empty"};
   const std::string& first = std::ranges::min_element(founders, {}, &Member::name)->name;
@@ -233,6 +238,7 @@ Step Found(const Config& config, const View& view) {
 Step NextStep(const Config& config, const View& view) {
   const Self& self = view.self;
   std::set<std::string> clusters;
+  std::set<uint64_t> histories;
   for (size_t at = 0; at < view.peers.size(); ++at) {
     const Peer& peer = view.peers[at];
     if (peer.cluster_id == 0) continue;
@@ -242,6 +248,7 @@ Step NextStep(const Config& config, const View& view) {
     }
     if (listed != peer.members.end()) return AsListed(config, view, at, *listed);
     clusters.insert(base::LogId(peer.cluster_id));
+    if (peer.bootstrap_id != 0) histories.insert(peer.bootstrap_id);
   }
   if (self.files == OldFiles::kDamagedLog && self.id == 0) return ReplaceDamaged(config, view);
   if (self.id_is_from_repair && !config.IsAuto()) return AwaitRepairedId(config, view);
@@ -249,6 +256,11 @@ Step NextStep(const Config& config, const View& view) {
     return {kWait,
             absl::StrCat("its peers are of different clusters: ", absl::StrJoin(clusters, " and "),
                          ". Check DNS, or stop the members of the wrong one")};
+  }
+  if (config.IsAuto() && histories.size() > 1) {
+    return {kWait,
+            "its peers are of different clusters: one was forced or restored. Stop the members of "
+            "the old one"};
   }
   if (config.IsAuto() && !clusters.empty() && !view.has_asked) return AskIfMeant(config, view);
   if (Refusal(view, absl::StatusCode::kAborted) != nullptr) return {kTakeNewId};

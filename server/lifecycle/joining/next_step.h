@@ -21,8 +21,8 @@ namespace etcdd::joining {
 enum class OldFiles { kNone, kDamagedLog, kRemoved };
 
 // What an empty member allows the founder to do. Each member may know of data that the founder
-// cannot see.
-enum class Consent { kNothing, kRestore, kRestoreOrFound };
+// cannot see. kWithoutIt is a standby's: it allows both, and joins later.
+enum class Consent { kNothing, kRestore, kRestoreOrFound, kWithoutIt };
 
 // What a member knows of itself.
 struct Self {
@@ -48,7 +48,8 @@ struct Peer {
   // Not 0: it runs in this cluster, and has these members.
   uint64_t cluster_id = 0;
   std::vector<membership::Member> members;
-  bool is_current = false;  // it has proved that it does not lag
+  uint64_t bootstrap_id = 0;  // a forced cluster differs from its origin only in this; 0: not told
+  bool is_current = false;    // it has proved that it does not lag
   // Its member with this one's peer URLs that an operator has added and that has never started.
   uint64_t unused_id = 0;
   std::string problem;   // why it is no member; of an empty one, what it waits for

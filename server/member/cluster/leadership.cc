@@ -183,16 +183,17 @@ void Leadership::FinishMoves() {
   }
 }
 
-uint64_t Leadership::Successor() const {
+uint64_t Leadership::Successor(uint64_t failed) const {
   const raft::NodeStatus status = parts_.raft_status();
   uint64_t best = 0;
-  std::tuple<bool, uint64_t, absl::Duration> best_rank;
+  std::tuple<bool, uint64_t, uint64_t, absl::Duration> best_rank;
   const absl::Duration lately = parts_.clock->Monotonic() - options_.election_timeout / 3;
   for (const raft::PeerStatus& peer : status.peers) {
     const auto since = parts_.network->ActiveSince(peer.id);
     if (peer.id == status.id || peer.learner || !since.has_value()) continue;
     const auto heard = heard_at_.find(peer.id);
     const std::tuple rank(heard != heard_at_.end() && heard->second >= lately,
+                          peer.id == failed ? 0 : parts_.rank(peer.id),
                           std::min(peer.match, status.hard_state.commit), -*since);
     if (best != 0 && rank <= best_rank) continue;
     best = peer.id;
@@ -243,7 +244,7 @@ void Leadership::WatchStorage() {
 
 void Leadership::HandOver(uint64_t failed, absl::AnyInvocable<void()> done) {
   if (parts_.member->stopped() || !parts_.member->is_leader()) return done();
-  const uint64_t target = Successor();
+  const uint64_t target = Successor(failed);
   if (target == 0 || target == failed) return done();
   Done moved = [this, target, failed, done = std::move(done)](const absl::Status& status,
                                                               const base::Reply&) mutable {

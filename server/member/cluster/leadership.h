@@ -46,6 +46,8 @@ class Leadership {
     std::function<raft::NodeStatus()> raft_status;
     // How long apply has waited for the storage.
     std::function<absl::Duration()> storage_wait;
+    // As LeaderPriority::RankOf.
+    std::function<uint64_t(uint64_t id)> rank = [](uint64_t) { return 0U; };
   };
   struct Options {
     absl::Duration election_timeout;
@@ -110,8 +112,9 @@ class Leadership {
   void FinishHandOver(absl::AnyInvocable<void()> done);
   void FinishGivingUp();
   // Another voter that is connected; 0: there is none. Best is one that answers heartbeats, then
-  // one that has all committed entries, then the one that has been connected longest.
-  uint64_t Successor() const;
+  // one with a higher priority, then one that has all committed entries, then the one that has been
+  // connected longest. The priority of `failed` does not count.
+  uint64_t Successor(uint64_t failed = raft::kNoNode) const;
   void WatchWal();
   void WatchStorage();
   void WarnOfVacancy();

@@ -155,21 +155,26 @@ absl::Status Members::CheckAdd(const std::vector<std::string>& peer_urls, bool i
   return may;
 }
 
+uint64_t Members::learners_max() const {
+  // The sum may overflow.
+  return std::max(options_.learners_max, options_.learners_max + standbys().size());
+}
+
 void Members::Add(std::vector<std::string> peer_urls, bool is_learner, AddDone done) {
   if (absl::Status may = CheckAdd(peer_urls, is_learner); !may.ok()) return done(std::move(may));
   membership::Member member;
   member.id = UnusedMemberId(*parts_.cluster, peer_urls, parts_.clock->Wall());
   member.peer_urls = std::move(peer_urls);
   member.is_learner = is_learner;
-  const bool fits = is_learner ? parts_.cluster->Learners().size() < options_.learners_max
+  const bool fits = is_learner ? parts_.cluster->Learners().size() < learners_max()
                                : LearnersAt(*parts_.cluster, member.peer_urls).empty();
-  if (fits) return ProposeAddition(member, options_.learners_max, std::move(done));
+  if (fits) return ProposeAddition(member, learners_max(), std::move(done));
   // A learner may have been promoted or removed through another member just now.
   parts_.member->LinearizableRead(
       [this, member = std::move(member), done = std::move(done)](absl::Status status) mutable {
-        if (status.ok()) status = parts_.cluster->CheckAdd(member, options_.learners_max);
+        if (status.ok()) status = parts_.cluster->CheckAdd(member, learners_max());
         if (!status.ok()) return done(std::move(status));
-        ProposeAddition(member, options_.learners_max, std::move(done));
+        ProposeAddition(member, learners_max(), std::move(done));
       });
 }
 

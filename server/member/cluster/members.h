@@ -41,6 +41,8 @@ class Members {
     const Network* network = nullptr;
     ServerMetrics* metrics = nullptr;
     MemberCore* member = nullptr;
+    // The learners that do not count against Options::learners_max: the standbys.
+    std::function<std::vector<uint64_t>()> standbys = [] { return std::vector<uint64_t>(); };
   };
   struct Options {
     std::string name;  // of this member
@@ -96,8 +98,11 @@ class Members {
   // the cluster is forced anew. Null also if this process has not applied that removal itself. It
   // is not replicated, and must not decide what an entry does.
   const membership::Member* Vacancy(uint64_t id) const;
+  const std::vector<membership::Member>& vacancies() const { return vacancies_; }
   const Network& network() const { return *parts_.network; }
-  uint64_t learners_max() const { return options_.learners_max; }
+  std::vector<uint64_t> standbys() const { return parts_.standbys(); }
+  // The limit for additions that this member proposes.
+  uint64_t learners_max() const;
 
   // --- Committed changes ---
 

@@ -12,6 +12,8 @@
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
+#include "server/member/cluster/leader_priority.h"
+#include "server/member/cluster/standbys.h"
 #include "server/member/local_member.h"
 #include "server/member/status/disk_watch.h"
 
@@ -47,6 +49,7 @@ struct Overview::Question {
 
 Overview::Overview(const LocalMember* server, const Components* own)
     : server_(server),
+      components_(own),
       network_(&own->network),
       own_conditions_(server, own),
       next_round_(server->clock().Monotonic() + server->options().timeouts().Question()),
@@ -127,6 +130,8 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
   if (request.samples()) vitals.mutable_samples()->Add(samples_.begin(), samples_.end());
   vitals.set_time_ms(absl::ToUnixMillis(server_->clock().Wall()));
   if (request.check_backup()) host_.check_backup();
+  components_->leader_priority->AddVitals(&vitals);
+  components_->standbys->AddVitals(&vitals);
   host_.add_vitals(&vitals);
   base::Conditions found;
   own_conditions_.Report(&found);

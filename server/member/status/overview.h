@@ -80,6 +80,7 @@ class Overview {
   void Date(ConditionList* conditions, Onsets* onsets) const;
 
   const LocalMember* const server_;
+  const Components* const components_;
   const Network* const network_;
   Host host_;
   OwnConditions own_conditions_;

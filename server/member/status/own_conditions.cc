@@ -61,6 +61,9 @@ void OwnConditions::Report(base::Conditions* out) {
   if (dropped_lines_.AgeAt(now, base::DroppedLogLines()) < kFailureShownFor) {
     out->push_back({kLogLosesLines, ""});
   }
+  if (own_.options.standby && member_.ready() && !member_.is_learner()) {
+    out->push_back({kStandbyVotes, ""});
+  }
   own_.quota_changes->Report(out);
   ReportMemory(out);
 }

@@ -168,6 +168,27 @@ TEST_F(StartDecisionTest, ForcingWaitsBrieflyForSilentPeers) {
   EXPECT_EQ(Next(), kForce);
 }
 
+TEST_F(StartDecisionTest, AStandbyFailsOverOnceAndOnlyWithAllItsData) {
+  config_.standby = config_.force_new_cluster = true;
+  facts_.waited = absl::Seconds(5);
+  dir_.members.voters = {2, 3};
+  EXPECT_EQ(Next(), kIgnoreForce);
+  dir_.owner.emplace().peer_urls = dir_.members.own_urls;
+  EXPECT_EQ(Next(), kForce);
+  SetAlone(false);  // others have joined it
+  EXPECT_EQ(Next(), kIgnoreForce);
+  SetAlone(true);  // the failover was interrupted
+  EXPECT_EQ(Next(), kForce);
+  dir_.owner->peer_urls.clear();
+  EXPECT_EQ(Next(), kIgnoreForce);
+}
+
+TEST_F(StartDecisionTest, AFlagThatIsKnownToBeLeftOverNeverForces) {
+  config_.force_new_cluster = dir_.has_no_force_mark = true;
+  facts_.waited = absl::Seconds(5);
+  EXPECT_EQ(Next(), kIgnoreForce);
+}
+
 TEST_F(StartDecisionTest, OnlyVotersOrALinearizableReadProveAQuorum) {
   config_.force_new_cluster = true;
   Answers(0, Kind::kWithoutLog);

@@ -41,9 +41,11 @@ class LeadershipTest : public PartTest {
                                    {.id = 2, .match = 9},
                                    {.id = 3, .match = 9},
                                    {.id = 4, .learner = true, .match = 9}}};
+  uint64_t preferred_ = 0;
   Leadership leadership_{
       {&strand_, &clock_, &cluster_, &network_, &metrics_, &core_, [](auto done) { done(); },
-       [this] { return raft_; }, [] { return absl::ZeroDuration(); }},
+       [this] { return raft_; }, [] { return absl::ZeroDuration(); },
+       [this](uint64_t id) { return id == preferred_ ? 1U : 0U; }},
       {kElection, absl::Seconds(7)}};
 };
 
@@ -78,6 +80,13 @@ TEST_F(LeadershipTest, AStopWaitsForTheNextLeader) {
   leadership_.OnLeader(2);
   strand_.RunReady();
   EXPECT_TRUE(done);
+}
+
+TEST_F(LeadershipTest, AStopTriesTheHighestPriorityFirst) {
+  preferred_ = 3;
+  leadership_.HandOver([] {});
+  Advance(kElection);
+  EXPECT_THAT(core_.transfers, ElementsAre(3, 2));
 }
 
 TEST_F(LeadershipTest, AVoterThatLagsIsNoSuccessor) {

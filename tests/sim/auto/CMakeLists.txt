@@ -1,5 +1,5 @@
 # See README.md. It is apart from the simulator, since a restore links RocksDB.
-etcdd_binary(NAME etcdd_auto_sim SOURCES accidents.cc fleet.cc main.cc
+etcdd_binary(NAME etcdd_auto_sim SOURCES accidents.cc fleet.cc main.cc sites.cc
   DEPENDS etcdd_backup etcdd_sim_cluster CLI11::CLI11)
 
 set(seeds 2000)
@@ -8,6 +8,11 @@ if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
 endif()
 add_test(NAME sim_auto_seeds COMMAND etcdd_auto_sim --seeds=${seeds})
 set_tests_properties(sim_auto_seeds PROPERTIES LABELS fast TIMEOUT 900)
+math(EXPR seeds "${seeds} / 20")
+add_test(NAME sim_sites_seeds COMMAND etcdd_auto_sim --sites --seeds=${seeds})
+set_tests_properties(sim_sites_seeds PROPERTIES LABELS fast TIMEOUT 900)
+add_test(NAME sim_sites_slow COMMAND etcdd_auto_sim --sites --seeds=1000)
+set_tests_properties(sim_sites_slow PROPERTIES LABELS slow TIMEOUT 3600)
 add_dependencies(fast_tests etcdd_auto_sim)
 
 foreach(name any-token archive-ignored no-call-back removed-returns restored-as-founded

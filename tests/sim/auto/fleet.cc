@@ -214,6 +214,10 @@ void Fleet::CheckMember(SimMember* member) {
     }
   }
   for (const Machine& one : machines_) {
+    if (one.is_standby && one.member.get() == member && member->ready() &&
+        !member->server().is_learner()) {
+      Fail("a standby votes: " + member->name());
+    }
     const bool is_out = one.is_stranger || cluster.IsRemoved(one.removed_id);
     if (!is_out || !Lists(member, one.member->peer_urls())) continue;
     Fail(absl::StrCat(one.is_stranger ? "a stranger" : "a removed member",
@@ -222,16 +226,19 @@ void Fleet::CheckMember(SimMember* member) {
 }
 
 void Fleet::Write() {
-  SimMember& member = *machine(static_cast<int>(random().Uniform(kMachines))).member;
+  const Machine& one = machine(static_cast<int>(random().Uniform(kMachines)));
+  SimMember& member = *one.member;
   if (!member.ready()) return;
   etcdserverpb::PutRequest put;
   put.set_key(absl::StrCat("k", ++writes_));
+  if (one.is_apart) written_apart_.insert(put.key());
   RequestOptions options;
   options.method = "/etcdserverpb.KV/Put";
   options.message = put.SerializeAsString();
-  options.on_end = [this, key = put.key(), cluster_id = member.server().identity().cluster_id](
-                       const absl::Status& status, const Position&) {
-    if (!status.ok() || cluster_id != cluster_id_) return;
+  options.on_end = [this, &one, key = put.key(),
+                    cluster_id = member.server().identity().cluster_id](const absl::Status& status,
+                                                                        const Position&) {
+    if (!status.ok() || cluster_id != cluster_id_ || one.is_apart) return;
     acknowledged_.insert(key);
     last_acknowledged_ = key;
   };
@@ -257,11 +264,18 @@ void Fleet::Read() {
 
 bool Fleet::IsAtFullStrength() {
   const std::vector<Machine*> wanted = Wanted();
+  std::vector<uint64_t> standbys;
+  for (const Machine& one : machines_) {
+    if (!one.is_standby) continue;
+    if (!one.member->ready()) return false;
+    standbys.push_back(one.member->id());
+  }
+  std::ranges::sort(standbys);
   return has_served() && std::ranges::all_of(wanted, [&](const Machine* one) {
            if (one->is_weak || !one->member->ready()) return false;
            if (one->member->disk().without_power()) return false;
            const membership::Cluster& cluster = one->member->server().cluster();
-           return cluster.Learners().empty() && cluster.Voters().size() == wanted.size();
+           return cluster.Learners() == standbys && cluster.Voters().size() == wanted.size();
          });
 }
 
@@ -282,7 +296,10 @@ void Fleet::CheckWrites() {
       };
       one->member->requests().Start(std::move(options));
       if (!RunUntil(absl::Seconds(5), [&] { return response->has_value(); })) continue;
-      for (const mvccpb::KeyValue& pair : (*response)->kvs()) missing.erase(pair.key());
+      for (const mvccpb::KeyValue& pair : (*response)->kvs()) {
+        missing.erase(pair.key());
+        if (written_apart_.contains(pair.key())) Fail("two histories have merged: " + pair.key());
+      }
     }
     if (missing.empty()) continue;
     Fail(absl::StrCat("an acknowledged write is lost on ", one->member->name(), ": ",

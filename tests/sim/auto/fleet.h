@@ -10,6 +10,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/scheduler.h"
@@ -22,6 +23,7 @@ namespace etcdd::sim {
 struct Machine {
   std::unique_ptr<SimMember> member;
   bool is_wanted = false;          // the operator wants it in the cluster
+  bool is_standby = false;         // it is wanted as a learner instead, and must never vote
   bool is_started = false;         // the supervisor keeps its process running
   bool is_weak = false;            // no quorum may count on its disk
   bool is_stranger = false;        // it must never be added
@@ -70,9 +72,12 @@ class Fleet {
   void ExpectRestore();
   // No member may serve a lower revision, until the next restore.
   void ExpectRevision(int64_t revision) { revision_min_ = revision; }
-  // The wanted machines are all the members, and all vote and serve.
+  const std::set<std::string>& acknowledged() const { return acknowledged_; }
+  // A failover may lose the other writes so far.
+  void ExpectOnly(std::set<std::string> keys) { acknowledged_ = std::move(keys); }
+  // The wanted machines are the voters, the standbys are the learners, and all serve.
   bool IsAtFullStrength();
-  // Each wanted machine must have every acknowledged write.
+  // Each wanted machine must have every acknowledged write, and none of another cluster.
   void CheckWrites();
 
  private:
@@ -101,6 +106,7 @@ class Fleet {
   uint64_t writes_ = 0;
   std::string last_acknowledged_;
   std::set<std::string> acknowledged_;
+  std::set<std::string> written_apart_;
 };
 
 }  // namespace etcdd::sim

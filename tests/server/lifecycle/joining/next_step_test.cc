@@ -56,6 +56,24 @@ TEST_F(NextStepTest, TheFirstMemberFoundsWithTheIdsOfAllDirectories) {
   EXPECT_THAT(Reason(), HasSubstr("it waits for b to found"));
 }
 
+TEST_F(NextStepTest, AStandbyIsNoFounderEvenIfItsNameComesFirst) {
+  config_.standby = true;
+  EXPECT_EQ(NextStep(config_, view_).consent, Consent::kWithoutIt);
+  config_.standby = false;
+  config_.name = "bb";
+  view_.peers[0].consent = Consent::kWithoutIt;
+  EXPECT_EQ(NextStep(config_, view_).members.size(), 2);
+}
+
+TEST_F(NextStepTest, ItJoinsNeitherAForcedClusterNorItsOriginWhileBothAnswer) {
+  RunsIn(0, 0xaa, {{2, "b", {"http://b:2380"}, {}}});
+  RunsIn(1, 0xaa, {{3, "c", {"http://c:2380"}, {}}});
+  view_.peers[0].bootstrap_id = 7;
+  EXPECT_EQ(Next(), Action::kAsk);
+  view_.peers[1].bootstrap_id = 8;
+  EXPECT_THAT(Reason(), HasSubstr("one was forced"));
+}
+
 TEST_F(NextStepTest, OneRoundIsNoProof) {
   view_.is_unchanged = false;
   EXPECT_THAT(Reason(), HasSubstr("checks again"));

@@ -1,0 +1,146 @@
+#include "server/member/cluster/leader_priority.h"
+
+#include <algorithm>
+#include <array>
+
+#include "server/base/condition.h"
+#include "server/base/log.h"
+
+namespace etcdd::server {
+namespace {
+
+// In election timeouts. A member says that it is fit before it asks, so that its rivals know of it.
+constexpr int kFitAfterTimeouts = 5;
+constexpr int kAskAfterTimeouts = 10;
+constexpr int kKeptForTimeouts = 300;
+constexpr uint32_t kWaitDoublingsMax = 8;
+
+bool RulesOutLeading(const v1::Condition& condition) {
+  using enum base::ConditionKind;
+  constexpr std::array kKinds = {kCorruptionAlarm, kCertificateExpired, kDiskStalled,
+                                 kKeyMemoryFull,   kDiskSlow,           kMemberBehind};
+  return std::ranges::any_of(kKinds, [&condition](base::ConditionKind kind) {
+    return base::ConditionTexts()[static_cast<size_t>(kind)].name == condition.name();
+  });
+}
+
+}  // namespace
+
+void LeaderPriority::OnTick() {
+  std::erase_if(priorities_, [this](const auto& one) { return Find(one.first).id() == 0; });
+  for (const v1::MemberOverview& member : parts_.overview->members()) {
+    if (member.is_reachable()) priorities_[member.id()] = member.vitals().leader_priority();
+  }
+  const absl::Duration now = parts_.clock->Monotonic();
+  if (now - steady_since_ > kKeptForTimeouts * options_.election_timeout + 2 * Wait()) {
+    transfers_ = 0;
+  }
+  if (options_.priority == 0 || !IsHealthy()) healthy_since_ = now;
+  if (is_reading_ || !IsDue()) return;
+  // The leader takes no writes until this member has its whole log. A quick read shows that it has
+  // nearly all of it.
+  is_reading_ = true;
+  parts_.member->LinearizableRead([this, began = now](const absl::Status& read) {
+    is_reading_ = false;
+    const absl::Duration ended = parts_.clock->Monotonic();
+    if (!read.ok() || ended - began > options_.election_timeout / 2) healthy_since_ = ended;
+    if (IsDue()) Ask();
+  });
+}
+
+void LeaderPriority::OnLeader(uint64_t leader) {
+  leader_ = leader;
+  steady_since_ = parts_.clock->Monotonic();
+  if (leader != raft::kNoNode) leaders_[parts_.member->raft_term()] = leader;
+  if (leaders_.size() > 2) leaders_.erase(leaders_.begin());
+}
+
+// The request for a vote may arrive before or after the new leader's first message.
+void LeaderPriority::OnTransfer(uint64_t candidate, uint64_t term) {
+  const auto former = leaders_.find(term - 1);
+  if (former == leaders_.end() || term <= transfer_term_) return;
+  if (transfer_term_ != term - 1) kept_until_ = -absl::InfiniteDuration();
+  transfer_term_ = term;
+  if (PriorityOf(candidate) > PriorityOf(former->second)) {
+    ++transfers_;
+  } else {
+    kept_until_ = parts_.clock->Monotonic() + kKeptForTimeouts * options_.election_timeout;
+  }
+}
+
+void LeaderPriority::AddVitals(v1::Vitals* vitals) const {
+  vitals->set_leader_priority(options_.priority);
+  vitals->set_is_fit_to_lead(parts_.clock->Monotonic() - healthy_since_ >=
+                             kFitAfterTimeouts * options_.election_timeout);
+  vitals->set_priority_transfers(transfers_);
+}
+
+uint64_t LeaderPriority::RankOf(uint64_t id) const {
+  const v1::Vitals& vitals = Find(id).vitals();
+  return vitals.is_fit_to_lead() ? vitals.leader_priority() : 0;
+}
+
+const v1::MemberOverview& LeaderPriority::Find(uint64_t id) const {
+  const auto& members = parts_.overview->members();
+  const auto found = std::ranges::find(members, id, &v1::MemberOverview::id);
+  return found == members.end() ? v1::MemberOverview::default_instance() : *found;
+}
+
+uint64_t LeaderPriority::PriorityOf(uint64_t id) const {
+  const auto found = priorities_.find(id);
+  return found == priorities_.end() ? 0 : found->second;
+}
+
+// As the leader, it must reach every voter that the present one reaches.
+bool LeaderPriority::IsHealthy() const {
+  if (is_stopping_ || !parts_.can_lead() || !Find(leader_).is_reachable()) return false;
+  for (const v1::Condition& each : parts_.overview->conditions()) {
+    if (each.member_id() == options_.member_id && RulesOutLeading(each)) return false;
+  }
+  for (const v1::Link& link : Find(leader_).vitals().links()) {
+    const v1::MemberOverview& other = Find(link.member_id());
+    if (link.error().empty() && !other.is_learner() && !other.is_reachable()) return false;
+  }
+  // A leader that runs etcd tells no links.
+  int majority = 0;
+  for (const v1::MemberOverview& member : parts_.overview->members()) {
+    if (!member.is_learner()) majority += member.is_reachable() ? 1 : -1;
+  }
+  return majority > 0;
+}
+
+bool LeaderPriority::HasBetterRival() const {
+  return std::ranges::any_of(parts_.overview->members(), [this](const v1::MemberOverview& other) {
+    const uint64_t rank = RankOf(other.id());
+    return rank > options_.priority ||
+           (rank == options_.priority && other.id() < options_.member_id);
+  });
+}
+
+// The leader's count matters if this member crashes whenever it leads, and so forgets its own.
+absl::Duration LeaderPriority::Wait() const {
+  const uint32_t transfers =
+      std::max({1U, transfers_, Find(leader_).vitals().priority_transfers()});
+  return (kAskAfterTimeouts << std::min(transfers - 1, kWaitDoublingsMax)) *
+         options_.election_timeout;
+}
+
+bool LeaderPriority::IsDue() const {
+  const absl::Duration now = parts_.clock->Monotonic();
+  if (parts_.member->raft_term() == transfer_term_ && now < kept_until_) return false;
+  return options_.priority > PriorityOf(leader_) &&
+         now - std::max(healthy_since_, steady_since_) >= Wait() && IsHealthy() &&
+         !HasBetterRival();
+}
+
+void LeaderPriority::Ask() {
+  ETCDD_LOG(kInfo, "this member has a higher priority than the leader; requesting leadership",
+            {{"leader-priority", options_.priority},
+             {"current-leader-member-id", base::LogId(leader_)},
+             {"current-leader-priority", PriorityOf(leader_)}});
+  ++transfers_;
+  steady_since_ = parts_.clock->Monotonic();
+  parts_.member->TransferLeader(options_.member_id);
+}
+
+}  // namespace etcdd::server

@@ -250,8 +250,9 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     }
     if (taken.size() < room) return absl::OkStatus();
     // The advice must not be to promote a standby.
-    std::ranges::stable_partition(
-        taken, [this](uint64_t one) { return std::ranges::count(members_.standbys(), one) == 0; });
+    std::stable_partition(taken.begin(), taken.end(), [this](uint64_t one) {
+      return std::ranges::count(members_.standbys(), one) == 0;
+    });
     const std::string id = base::LogId(taken.front());
     return absl::UnavailableError(absl::StrCat(
         "the cluster has no room for another learner. ",

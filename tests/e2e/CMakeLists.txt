@@ -87,6 +87,7 @@ etcdd_e2e_test(NAME stop_during_snapshot_test TIMEOUT 200)
 etcdd_e2e_test(NAME no_majority_test TIMEOUT 180 LABELS long)
 etcdd_e2e_test(NAME partition_test TIMEOUT 200 LABELS long)
 etcdd_e2e_test(NAME peer_names_test TIMEOUT 180)
+etcdd_e2e_test(NAME sites_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME srv_test TIMEOUT 120)
 
 # storage/
@@ -208,6 +209,7 @@ etcdd_e2e_test(NAME operations_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME proxies_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME readme_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME security_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME sites_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME tls_cluster_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME top_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME troubleshooting_page_test TIMEOUT 900 LABELS long)
@@ -243,6 +245,7 @@ etcdd_e2e_test(NAME memory_capacity_test AS memory_capacity_slow WITH 512 2048 T
                LABELS slow)
 etcdd_e2e_test(NAME memory_fill_test AS memory_fill_slow WITH 1024 TIMEOUT 1800 LABELS slow)
 etcdd_e2e_test(NAME mixed_chaos_test AS mixed_chaos_slow TIMEOUT 900 LABELS slow)
+etcdd_e2e_test(NAME sites_test AS sites_slow WITH --slow TIMEOUT 1800 LABELS slow)
 etcdd_e2e_test(NAME partition_test AS partition_slow WITH --slow TIMEOUT 3600 LABELS slow)
 etcdd_e2e_test(NAME shipping_chaos_test AS shipping_chaos_slow TIMEOUT 3600 LABELS slow
                WITH --kills 50 --revisions 200 --lost-seconds 2)

@@ -208,6 +208,7 @@ class RefusalsTest(AutoCase):
                             "--join-secret-file", f"{files.scratch}/missing")
         self.assert_refused(f"{restore} needs", *AUTO, restore)
         self.assert_refused(f"{restore} needs", restore, "--backup-url", f"file://{files.scratch}")
+        self.assert_refused("--standby needs", "--standby")
         self.assert_refused("not discovery", *AUTO, "--discovery-token", "t",
                             "--discovery-endpoints", nobody)
         self.assert_refused("couldn't find local name", *AUTO, "--initial-cluster", f"x={nobody}")

@@ -9,6 +9,8 @@ import itertools
 import os
 import random
 import subprocess
+import tempfile
+import time
 
 _serial = itertools.count()
 
@@ -47,6 +49,8 @@ class Network:
     def __init__(self, size):
         self.name = f"ed{os.getpid() % 100_000}x{next(_serial)}"
         self.net = _free_subnet()
+        self._wires = []
+        self._sockets = None
         self.spaces = []
         self.hosts = [f"{self.net}.{10 + i}" for i in range(size)]
         try:
@@ -84,6 +88,39 @@ class Network:
         _run("ip", *inside, "address", "add", address, "dev", end)
         _run("ip", *inside, "link", "set", "dev", end, "up")
 
+    def spread(self, sites, round_trip_ms, loss_percent=0):
+        """Delays and drops packets between `sites`, which are lists of places. The test is in the
+        first one. It uses VDE, since not every kernel has netem. A packet crosses two wires."""
+        hub = self.spaces[0]
+        self._sockets = tempfile.TemporaryDirectory(prefix="etcdd-vde-")
+        for number, places in enumerate(sites):
+            site, near, far = (f"{name}{number}" for name in ("site", "near", "far"))
+            _run("ip", "-n", hub, "link", "add", "name", site, "up", "type", "bridge")
+            for tap, bridge in (near, site), (far, "hub"):
+                _run("ip", "-n", hub, "tuntap", "add", "dev", tap, "mode", "tap")
+                _run("ip", "-n", hub, "link", "set", "dev", tap, "master", bridge, "up")
+            for port in [f"m{place}" for place in places] + ["t"] * (number == 0):
+                _run("ip", "-n", hub, "link", "set", "dev", port, "master", site)
+            socket = f"{self._sockets.name}/{site}"
+            self._start_wire("vde_switch", "--hub", "--tap", near, "--sock", socket)
+            self._await_tap(near)
+            while not os.path.exists(f"{socket}/ctl") and self._wires[-1].poll() is None:
+                time.sleep(0.05)
+            self._start_wire("wirefilter", "-v", f"{socket}:tap://{far}",
+                             "-d", str(round_trip_ms / 4), "-l", str(loss_percent / 2))
+            self._await_tap(far)
+
+    def _start_wire(self, *words):
+        self._wires.append(subprocess.Popen(
+            ["ip", "netns", "exec", self.spaces[0], *words], stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+
+    def _await_tap(self, tap):
+        show = ["ip", "-n", self.spaces[0], "link", "show", "dev", tap]
+        while b"NO-CARRIER" in subprocess.check_output(show):
+            assert self._wires[-1].poll() is None, f"has ended: {self._wires[-1].args}"
+            time.sleep(0.05)
+
     def cut(self, sender, receiver):
         """Nothing that `sender` sends arrives at `receiver` any more; the other way stays."""
         self._iptables(receiver, "-A", "INPUT", "-s", self.hosts[sender], "-j", "DROP")
@@ -104,6 +141,11 @@ class Network:
 
     def close(self):
         """Requires: the members have ended."""
+        while self._wires:
+            with self._wires.pop() as wire:
+                wire.kill()
+        if self._sockets:
+            self._sockets.cleanup()
         for space in self.spaces:
             subprocess.run(["ip", "netns", "delete", space], check=False)
         self.spaces = []

@@ -1,0 +1,279 @@
+#!/usr/bin/env python3
+"""Leader priorities, standbys and failover; some with round trips of 40 ms between the sites.
+
+`--slow` runs one test at a time with the default timeouts, and also asserts and prints times.
+"""
+
+import json
+import os
+import signal
+import statistics
+import sys
+import time
+import unittest
+
+import api
+import mixed_case
+import netns
+import released
+from auto_case import AutoCase, kill, launch, page, side_by_side, url_of, wipe
+from doctor_case import names, utl
+from http_pages import metric
+from revision_load import RevisionLoad
+
+SLOW = "--slow" in sys.argv
+TIMEOUTS = ("--heartbeat-interval=100", "--election-timeout=1000") if SLOW else ()
+BUMP = 1_000_000_000
+LAG = "etcdd_standby_lag_seconds"
+_REASON = netns.usable()
+
+
+def gauge(m, name):
+    status, text = page(url_of(m) + "/metrics")
+    return metric(text, name) if status == 200 else 0
+
+
+class SitesCase(AutoCase):
+    def lists(self, members, listed):
+        for m in members:
+            m.args += ["--initial-cluster", self.shop.initial_cluster(listed)]
+
+    def await_leader(self, *among):
+        def leader():
+            return next((m for m in among if gauge(m, "etcd_server_is_leader")), None)
+        return self.until("the preferred leader", leader, seconds=200)
+
+    def assert_roles(self, voters, *standbys):
+        for m in (*voters, *standbys):
+            self.await_ready(m)
+        self.assertEqual({url: learner for url, (_, learner) in self.listed(voters[0]).items()},
+                         {m.peer_url: m in standbys for m in (*voters, *standbys)})
+
+
+class LocalTest(SitesCase):
+    def take_over_from(self, program):
+        *others, ours = self.planned(3, "--logger=zap", state="new",
+                                     places=[{"program": program}] * 2 + [{}])
+        self.found(others)
+        ours.args.append("--leader-priority=1")
+        self.await_leader(ours.start())
+
+    def test_a_priority_counts_beside_etcd(self):
+        self.take_over_from(mixed_case.program("3.7.4"))
+
+    def test_a_priority_counts_beside_1_0_0(self):
+        self.take_over_from(released.program("a89db85f"))
+
+    def test_a_standby_delays_no_growth_and_resize_does_not_promote_it(self):
+        first, = self.found(self.planned(1))
+        standby, = self.newcomers(1, "--standby")
+        self.assert_roles([first], standby.launch())
+        self.assertEqual(page(url_of(standby) + "/readyz/non_learner")[0], 503)
+        new = self.newcomers(2)
+        launch(*new)
+        self.assert_roles([first, *new], standby)
+        wipe(standby)
+        self.assert_roles([first, *new], standby.launch())
+        done = utl("resize", "--endpoints", first.endpoint,
+                   "--members", self.shop.initial_cluster([first, standby]))
+        self.assertEqual(done.returncode, 0, done)
+        self.assert_roles([first], standby)
+
+    def test_empty_voters_found_nothing_beside_a_standby_that_they_do_not_list(self):
+        voters = self.found(self.planned(2))
+        standby, = self.newcomers(1, "--standby")
+        self.assert_roles(voters, standby.launch())
+        for _ in "before the failover", "after it":
+            wipe(*voters)
+            launch(*voters)
+            self.assert_waits(voters[0], "dials this one")
+            kill(standby, *voters)
+            standby.args.append("--force-new-cluster")
+            self.assert_whole([standby.launch()])
+            self.assertEqual(gauge(standby, "etcd_debugging_mvcc_current_revision") // BUMP, 1)
+        self.report_where(lambda report: "standby_votes" in names(report), standby)
+
+
+@unittest.skipIf(_REASON, _REASON)
+class DistantCase(SitesCase):
+    def sites(self, *sizes, loss_percent=0):
+        """The members of each site. The clients are in the first one."""
+        self.net = netns.Network(sum(sizes))
+        self.addCleanup(self.net.close)
+        places = iter(range(sum(sizes)))
+        sites = [[next(places) for _ in range(size)] for size in sizes]
+        self.net.spread(sites, round_trip_ms=40, loss_percent=loss_percent)
+        members = self.planned(sum(sizes), *TIMEOUTS, places=self.net.places)
+        return [[members[place] for place in site] for site in sites]
+
+    def cut_off(self, site):
+        for here, one in enumerate(self.shop.members):
+            for there, other in enumerate(self.shop.members):
+                if (one in site) != (other in site):
+                    self.net.cut(here, there)
+
+    def load(self, members):
+        revision = self.ask(members[0], lambda client: client.get(b"k")).header.revision
+        load = RevisionLoad(members, revision)
+        self.addCleanup(load.stop)
+        self.progress(load)
+        return load
+
+    def progress(self, load):
+        count = len(load.acknowledged) + 10
+        self.eventually("writes", lambda: len(load.acknowledged) > count)
+        self.eventually("their events", lambda: load.acknowledged[count] in load.watched)
+
+    def stored(self, m):
+        reply = self.ask(m, lambda client: client.get(b"w/", range_end=b"w0"))
+        return {(pair.mod_revision, pair.key) for pair in reply.kvs}
+
+    def assert_nothing_lost(self, load, members):
+        self.progress(load)
+        load.stop()
+        load.check_watched()
+        for m in members:
+            self.assertEqual({*load.acknowledged, *load.watched} - self.stored(m), set())
+
+    def assert_took(self, what, since, seconds_max):
+        if SLOW:
+            print(f"\n{what}: {time.monotonic() - since:.1f} s", flush=True)
+            self.assertLess(time.monotonic() - since, seconds_max)
+
+
+class DistantTest(DistantCase):
+    def test_either_site_is_cut_off(self):
+        first, second, _ = self.sites(2, 2, 1, loss_percent=1)
+        for m in first + second:
+            m.args.append(f"--leader-priority={2 if m in first else 1}")
+        members = self.found(self.shop.members)
+        load = self.load(members)
+        self.await_leader(*first)
+        for site in second, first:
+            self.cut_off(site)
+            self.progress(load)
+            if SLOW:
+                time.sleep(30)  # connections time out
+            self.net.heal()
+            healed = time.monotonic()
+            for m in members:
+                self.await_ready(m)
+            self.await_leader(*first)
+            self.assert_took("the preferred site leads after a return", healed, 60)
+        self.assert_nothing_lost(load, members)
+
+    def test_failover_and_back(self):
+        old, (standby, *new) = self.sites(3, 3)
+        archive = f"file://{standby.scratch}/archive"
+        for m in self.shop.members:
+            m.args += ["--backup-url", archive]
+        self.lists([*old, standby], [*old, standby])
+        self.lists(new, [standby, *new])
+        standby.args.append("--standby")
+        self.found([*old, standby])
+        load = self.load(old)
+
+        standby.kill()
+        standby.args.append("--force-new-cluster")
+        self.assertIn("a quorum of its cluster runs", standby.start().log_text())
+        promised = set(load.acknowledged)
+        self.assert_roles(old, standby)
+        self.eventually("a small lag", lambda: 0 < gauge(standby, LAG) < 1)
+
+        # Nobody fences the old site, so its clients see revisions that the standby lacks.
+        self.cut_off(old)
+        self.progress(load)
+        self.eventually("a growing lag", lambda: gauge(standby, LAG) > 2)
+        had = gauge(standby, "etcd_debugging_mvcc_current_revision")
+        load.members = [standby]
+        commanded = time.monotonic()
+        standby.terminate()
+        standby.launch()
+        self.eventually("a write", lambda: load.acknowledged[-1][0] > BUMP)
+        self.assert_took("the first write after a failover", commanded, 10)
+        self.eventually("a cancelled watch", lambda: load.compacted_at > BUMP)
+        load.stop()
+        load.check_watched()
+        last, = [line["last-revision"] for line in standby.log() if "last-revision" in line]
+        self.assertGreaterEqual(last, had)
+        lost = {write for write in load.acknowledged if last < write[0] < BUMP}
+        kept = set(load.acknowledged) - lost
+        self.assertTrue(lost and promised <= kept)
+        both = utl("doctor", "--endpoints", f"{old[0].endpoint},{standby.endpoint}")
+        self.assertEqual((both.returncode, "two_clusters" in both.stdout), (2, True), both)
+
+        load = self.load([standby])
+        launch(*new)
+        self.assert_roles([standby, *new])
+        self.await_archived(archive, max(lost)[0], load.acknowledged[-1][0])
+
+        self.net.heal()
+        for m in old:
+            self.assert_waits(m, "waits to be added again")
+        kill(*old)
+        for m in old:
+            os.rename(m.data_dir, m.data_dir + ".old")
+        launch(*old)
+        self.assert_roles([*old, standby, *new])
+        load.members = old
+        done = utl("resize", "--endpoints", old[0].endpoint,
+                   "--members", self.shop.initial_cluster([*old, standby]))
+        self.assertEqual(done.returncode, 0, done)
+        wipe(standby, *new)
+        standby.args.pop()
+        self.assert_roles(old, standby.launch())
+        self.assert_nothing_lost(load, old)
+        self.assertEqual(self.stored(old[0]) & (kept | lost), kept)
+        self.await_archived(archive, max(lost)[0], load.acknowledged[-1][0])
+
+    def await_archived(self, archive, old_revision, new_revision):
+        """Each history has its timeline."""
+        def has_both():
+            listed = json.loads(utl("backup", "list", archive, "-w", "json").stdout or "{}")
+            ends = [span["to"]["revision"] for one in listed.get("timelines", [])
+                    for span in one["restorable"]]
+            return any(old_revision <= end < BUMP for end in ends) and max(ends) >= new_revision
+        self.eventually("both histories in the archive", has_both)
+
+
+class LatencyTest(DistantCase):
+    def median_put(self, client):
+        seconds = []
+        for _ in range(1000):
+            began = time.perf_counter()
+            client.put(b"timed", b"v" * 256)
+            seconds.append(time.perf_counter() - began)
+        return statistics.median(seconds)
+
+    def test_a_standby_does_not_slow_writes(self):
+        voters, (standby,) = self.sites(3, 1)
+        self.lists(voters, voters)
+        # It has no disk and no CPU of its own here, and must not take those of the voters.
+        standby.args += ["--standby", "--unsafe-no-fsync"]
+        standby.prefix += ["chrt", "--idle", "0"]
+        client = self.client(self.await_leader(*self.found(voters)))
+        rounds = []
+        for _ in range(9):
+            without = self.median_put(client)
+            added = self.eventually("an addition", lambda: client.MemberAdd(api.message(
+                "MemberAddRequest")(peerURLs=[standby.peer_url], isLearner=True)))
+            self.assert_roles(voters, standby.launch())
+            running = self.median_put(client)
+            standby.signal(signal.SIGSTOP)
+            rounds.append((without, running, self.median_put(client)))
+            wipe(standby)
+            client.MemberRemove(api.message("MemberRemoveRequest")(ID=added.member.ID))
+        without, running, stalled = (1000 * statistics.median(one) for one in zip(*rounds))
+        print(f"\nmedian put: {without:.3f} ms without a standby, {running:.3f} ms with one, "
+              f"{stalled:.3f} ms with a stalled one", flush=True)
+        self.assertLess(max(running, stalled), 1.1 * without)
+
+
+def load_tests(loader, *_):
+    if SLOW:
+        return unittest.TestSuite(map(loader.loadTestsFromTestCase, (DistantTest, LatencyTest)))
+    return side_by_side(loader, DistantTest, LocalTest)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=[word for word in sys.argv if word != "--slow"])

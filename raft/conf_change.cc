@@ -53,6 +53,19 @@ base::Bytes Encode(const ConfChange& change) {
   return Serialize(message);
 }
 
+base::Bytes Encode(const ConfChangeV2& change) {
+  if (change.LeaveJoint() && change.context.empty()) return base::Bytes();
+  raftpb::ConfChangeV2 message;
+  message.set_transition(static_cast<raftpb::ConfChangeTransition>(change.transition));
+  for (const ConfChangeSingle& single : change.changes) {
+    raftpb::ConfChangeSingle* out = message.add_changes();
+    out->set_type(static_cast<raftpb::ConfChangeType>(single.type));
+    out->set_node_id(single.node_id);
+  }
+  if (!change.context.empty()) message.set_context(std::string(change.context.view()));
+  return Serialize(message);
+}
+
 absl::StatusOr<ConfChange> DecodeConfChange(std::string_view bytes) {
   raftpb::ConfChange message;
   if (!Parse(bytes, &message)) return MalformedChange();

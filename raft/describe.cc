@@ -146,4 +146,10 @@ std::string Quote(std::string_view bytes) {
   return out;
 }
 
+std::string Describe(const ProgressMap& progress) {
+  std::string out;
+  for (const auto& [id, one] : progress) absl::StrAppend(&out, id, ": ", Describe(one), "\n");
+  return out;
+}
+
 }  // namespace etcdd::raft

@@ -5,6 +5,8 @@
 namespace etcdd::raft {
 namespace {
 
+constexpr char kReasonUrl[] = "etcdd.raft/drop-reason";
+
 absl::Status Dropped(absl::string_view text, std::string_view reason) {
   absl::Status status = absl::AbortedError(text);
   status.SetPayload(kReasonUrl, absl::Cord(absl::string_view(reason.data(), reason.size())));
@@ -28,6 +30,12 @@ const absl::Status& UnavailableError() {
 const absl::Status& EntriesPendingError() {
   static const auto* const status =
       new absl::Status(absl::StatusCode::kDeadlineExceeded, "requested entries are being read");
+  return *status;
+}
+
+const absl::Status& SnapshotTemporarilyUnavailableError() {
+  static const auto* const status =
+      new absl::Status(absl::StatusCode::kUnavailable, "snapshot is temporarily unavailable");
   return *status;
 }
 
@@ -68,6 +76,13 @@ bool AreEntriesPending(const absl::Status& status) {
 
 bool IsSnapshotTemporarilyUnavailable(const absl::Status& status) {
   return status.code() == absl::StatusCode::kUnavailable;
+}
+
+bool IsDropped(const absl::Status& status) { return status.code() == absl::StatusCode::kAborted; }
+
+std::string DropReason(const absl::Status& status) {
+  const auto payload = status.GetPayload(kReasonUrl);
+  return payload.has_value() ? std::string(*payload) : std::string();
 }
 
 }  // namespace etcdd::raft

@@ -26,7 +26,6 @@ const absl::Status& SnapshotOutOfDateError();
 absl::Status ProposalDroppedError(std::string_view reason);
 // The read request was not accepted; retry when there is a leader.             kAborted
 absl::Status ReadDroppedError(std::string_view reason);
-inline constexpr char kReasonUrl[] = "etcdd.raft/drop-reason";  // of their payload
 // Why a proposal or read was dropped ("no leader", ...); empty for other errors. For logs.
 std::string DropReason(const absl::Status& status);
 

@@ -226,4 +226,14 @@ std::string Describe(const Log& log) {
       log.unstable().offset_in_progress(), log.unstable().entries().size());
 }
 
+void Log::CheckInvariants() const {
+  unstable_.CheckInvariants();
+  ETCDD_CHECK(applied_ <= applying_);
+  ETCDD_CHECK(applying_ <= committed_);
+  ETCDD_CHECK(committed_ <= LastIndex());
+  ETCDD_CHECK(FirstIndex() <= LastIndex() + 1);
+  // No hole between the stable and the unstable part.
+  if (!HasUnstableSnapshot()) ETCDD_CHECK(unstable_.offset() <= storage_->LastIndex() + 1);
+}
+
 }  // namespace etcdd::raft

@@ -84,4 +84,11 @@ bool Progress::MaybeDecrement(uint64_t rejected, uint64_t hint) {
   return true;
 }
 
+void Progress::CheckInvariants() const {
+  ETCDD_CHECK(match_ < next_);
+  if (state_ != ProgressState::kSnapshot) ETCDD_CHECK(pending_snapshot_ == 0);
+  if (state_ != ProgressState::kReplicate) ETCDD_CHECK(inflights_.count() == 0);
+  if (inflights_.count() == 0) ETCDD_CHECK(inflights_.bytes() == 0);
+}
+
 }  // namespace etcdd::raft

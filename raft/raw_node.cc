@@ -1,7 +1,9 @@
 #include "raft/raw_node.h"
 
+#include <string>
 #include <utility>
 
+#include "raft/describe.h"
 #include "raft/raft.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
@@ -59,6 +61,10 @@ absl::Status RawNode::StepRequest(MessageType type, EntryType entry_type, base::
 
 void RawNode::Campaign() { StepLocal(MessageType::kHup); }
 
+absl::Status RawNode::Propose(base::Bytes data) {
+  return StepRequest(MessageType::kProp, EntryType::kNormal, std::move(data));
+}
+
 absl::Status RawNode::Propose(std::vector<base::Bytes> data) {
   ETCDD_CHECK(!data.empty());
   Message m;
@@ -73,6 +79,10 @@ absl::Status RawNode::ProposeConfChange(const ConfChange& change) {
   return StepRequest(MessageType::kProp, EntryType::kConfChange, Encode(change));
 }
 
+absl::Status RawNode::ProposeConfChange(const ConfChangeV2& change) {
+  return StepRequest(MessageType::kProp, EntryType::kConfChangeV2, Encode(change));
+}
+
 absl::StatusOr<ConfState> RawNode::ApplyConfChange(const Entry& entry) {
   ETCDD_ASSIGN_OR_RETURN(const ConfChangeV2 change, DecodeConfChangeEntry(entry));
   const Log& log = raft_->log();
@@ -80,6 +90,14 @@ absl::StatusOr<ConfState> RawNode::ApplyConfChange(const Entry& entry) {
       entry.index <= log.applied() ||
       (log.HasUnstableSnapshot() && entry.index <= log.unstable().snapshot()->index);
   return overtaken ? conf_state() : raft_->ApplyConfChange(change);
+}
+
+ConfState RawNode::ApplyConfChange(const ConfChange& change) {
+  return raft_->ApplyConfChange(AsV2(change));
+}
+
+ConfState RawNode::ApplyConfChange(const ConfChangeV2& change) {
+  return raft_->ApplyConfChange(change);
 }
 
 absl::Status RawNode::Step(Message message) {
@@ -92,6 +110,8 @@ absl::Status RawNode::ReadIndex(base::Bytes context) {
 }
 
 void RawNode::TransferLeader(NodeId target) { StepLocal(MessageType::kTransferLeader, target); }
+
+void RawNode::ForgetLeader() { StepLocal(MessageType::kForgetLeader); }
 
 void RawNode::ReportLeaderGone(NodeId leader) { raft_->ReportLeaderGone(leader); }
 
@@ -115,6 +135,12 @@ bool RawNode::HasReady() const {
   if (!hard_state.empty() && hard_state != previous_hard_state_) return true;
   if (raft.soft_state() != previous_soft_state_) return true;
   return !raft.read_states().empty() || log.unstable().NextSnapshot() != nullptr;
+}
+
+Ready RawNode::TakeReady() {
+  Ready ready;
+  TakeReady(&ready);
+  return ready;
 }
 
 void RawNode::TakeReady(Ready* ready) {
@@ -219,6 +245,19 @@ void RawNode::FillStorageApply(Ready* ready) {
   apply.responses.push_back(std::move(ack));
 }
 
+void RawNode::Advance() {
+  ETCDD_CHECK_MSG(!raft_->config().async_storage_writes,
+                  "Advance must not be called when using AsyncStorageWrites");
+  ETCDD_CHECK_MSG(ready_outstanding_, "Advance without a Ready");
+  ready_outstanding_ = false;
+  // Stepping never adds to the list: that happens when a Ready is taken.
+  for (Message& message : steps_on_advance_) {
+    const absl::Status status = raft_->Step(std::move(message));
+    ETCDD_CHECK_MSG(status.ok(), std::string(status.message()));
+  }
+  steps_on_advance_.clear();
+}
+
 void RawNode::SetCommittedBytesMax(uint64_t bytes) {
   ETCDD_CHECK(bytes > 0);
   raft_->mutable_log().SetApplyingBytesMax(bytes);
@@ -238,6 +277,18 @@ NodeId RawNode::transfer_target() const { return raft_->transfer_target(); }
 bool RawNode::MayHavePendingConfChange() const { return raft_->MayHavePendingConfChange(); }
 bool RawNode::IsLearner() const { return raft_->learner(); }
 bool RawNode::storage_full() const { return raft_->storage_full(); }
+
+absl::StatusOr<uint64_t> RawNode::EntryTerm(uint64_t index) const {
+  return raft_->log().Term(index);
+}
+
+HardState RawNode::hard_state() const { return raft_->hard_state(); }
+
+SoftState RawNode::soft_state() const { return raft_->soft_state(); }
+
+bool RawNode::IsVoter() const {
+  return raft_->tracker().configuration().voters.Contains(raft_->id());
+}
 
 ConfState RawNode::conf_state() const { return ToConfState(raft_->tracker().configuration()); }
 
@@ -266,5 +317,17 @@ NodeStatus RawNode::Status() const {
   }
   return status;
 }
+
+std::string RawNode::DescribeProgress() const {
+  if (raft_->state() != StateType::kLeader) return {};
+  return Describe(raft_->tracker().progress());
+}
+
+void RawNode::SetRandomizedElectionTimeout(int ticks) {
+  ETCDD_CHECK(ticks > 0);
+  raft_->set_randomized_election_timeout(ticks);
+}
+
+void RawNode::CheckInvariants() const { raft_->CheckInvariants(); }
 
 }  // namespace etcdd::raft

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <optional>
 
+#include "server/base/check.h"
+
 namespace etcdd::raft {
 namespace {
 
@@ -73,6 +75,18 @@ bool ReadOnly::Postpone(Message message) {
   if (postponed_.size() >= pending_max_) return false;
   postponed_.push_back(std::move(message));
   return true;
+}
+
+void ReadOnly::CheckInvariants() const {
+  ETCDD_CHECK(waiting_.size() <= pending_max_);
+  ETCDD_CHECK(postponed_.size() <= pending_max_);
+  ETCDD_CHECK(waiting_.empty() == context_.empty());
+  uint64_t index = 0;
+  for (const Request& request : waiting_) {
+    ETCDD_CHECK(request.index >= index);
+    index = request.index;
+  }
+  for (const auto& [id, echoed] : echoes_) ETCDD_CHECK(echoed <= confirmed_ + waiting_.size());
 }
 
 }  // namespace etcdd::raft

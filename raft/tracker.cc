@@ -1,5 +1,7 @@
 #include "raft/tracker.h"
 
+#include "server/base/check.h"
+
 namespace etcdd::raft {
 
 ConfState ToConfState(const Configuration& configuration) {
@@ -58,6 +60,31 @@ Tracker::Tally Tracker::TallyVotes() const {
     return it == votes_.end() ? std::optional<bool>() : std::optional<bool>(it->second);
   });
   return tally;
+}
+
+void Tracker::CheckInvariants() const {
+  const Configuration& c = configuration_;
+  for (NodeId id : c.voters.All()) {
+    ETCDD_CHECK(Find(id) != nullptr);
+    ETCDD_CHECK(!c.learners.Contains(id));
+    ETCDD_CHECK(!Find(id)->learner());
+  }
+  for (NodeId id : c.learners) {
+    ETCDD_CHECK(Find(id) != nullptr);
+    ETCDD_CHECK(Find(id)->learner());
+  }
+  for (NodeId id : c.learners_next) {
+    ETCDD_CHECK(Find(id) != nullptr);
+    ETCDD_CHECK(c.voters.outgoing.Contains(id));
+  }
+  if (!c.joint()) {
+    ETCDD_CHECK(c.learners_next.empty());
+    ETCDD_CHECK(!c.auto_leave);
+  }
+  for (const auto& [id, progress] : progress_) {
+    ETCDD_CHECK(c.voters.Contains(id) || c.learners.Contains(id));
+    progress.CheckInvariants();
+  }
 }
 
 }  // namespace etcdd::raft

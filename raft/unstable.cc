@@ -116,4 +116,19 @@ absl::Span<const Entry> Unstable::Slice(uint64_t low, uint64_t high) const {
   return entries().subspan(low - offset_, high - low);
 }
 
+void Unstable::CheckInvariants() const {
+  ETCDD_CHECK(head_ <= entries_.size());
+  ETCDD_CHECK(offset_ <= offset_in_progress_);
+  ETCDD_CHECK(offset_in_progress_ <= offset_ + size());
+  ETCDD_CHECK(snapshot_ != nullptr || !snapshot_in_progress_);
+  if (snapshot_ != nullptr) ETCDD_CHECK(offset_ > snapshot_->index);
+  uint64_t term = 0;
+  for (size_t i = 0; i < size(); ++i) {
+    const Entry& entry = entries_[head_ + i];
+    ETCDD_CHECK(entry.index == offset_ + i);
+    ETCDD_CHECK(entry.term >= term);
+    term = entry.term;
+  }
+}
+
 }  // namespace etcdd::raft

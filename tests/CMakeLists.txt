@@ -6,7 +6,6 @@ if(ETCDD_SANITIZE)
 endif()
 
 add_subdirectory(support)
-add_subdirectory(inspection)
 add_subdirectory(raft)
 add_subdirectory(wal)
 add_subdirectory(snap)

@@ -274,4 +274,10 @@ absl::Status FileReader::Damaged(uint64_t id, std::string_view what) const {
       absl::StrCat(name_, " is damaged: page ", id, ": ", std::string(what)));
 }
 
+std::vector<std::string> FileReader::Buckets() const {
+  std::vector<std::string> names;
+  for (const auto& [name, bucket] : buckets_) names.push_back(name);
+  return names;
+}
+
 }  // namespace etcdd::bolt

@@ -324,4 +324,20 @@ size_t KeySlot::history_bytes() const {
   return has_history() ? History::BytesFor(history()->capacity, history()->wide) : 0;
 }
 
+void KeySlot::Check() const {
+  const size_t count = revision_count();
+  ETCDD_CHECK(count >= 1 && !key().empty());
+  uint64_t replaced = 0;
+  for (size_t i = 1; i < count; ++i) {
+    const KeyRevision before = revision_at(i - 1);
+    if (!before.tombstone) replaced += key().size() + before.value_bytes;
+    ETCDD_CHECK(before.revision < revision_at(i).revision);
+  }
+  ETCDD_CHECK(replaced == usage().history_bytes);
+  const KeyRevision last = current();
+  ETCDD_CHECK(last.tombstone == dead());
+  ETCDD_CHECK(RecordModRevision(record()) == last.revision.main);
+  ETCDD_CHECK(resident() || !dead());
+}
+
 }  // namespace etcdd::mvcc

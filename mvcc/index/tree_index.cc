@@ -384,4 +384,42 @@ uint64_t TreeIndex::bytes() const {
   return leaves_ * sizeof(LeafNode) + inners_ * sizeof(InnerNode) + history_bytes_;
 }
 
+Summary TreeIndex::CheckNode(const void* node, int height, std::string_view low,
+                             const std::string* high, uint64_t* keys) const {
+  if (height == 0) {
+    const auto& leaf = *static_cast<const LeafNode*>(node);
+    ETCDD_CHECK(leaf.count > 0 || height_ == 0);
+    for (uint32_t i = 0; i < leaf.count; ++i) {
+      const std::string_view key = leaf.slots[i].key();
+      leaf.slots[i].Check();
+      ETCDD_CHECK(key >= low && (high == nullptr || key < *high));
+      ETCDD_CHECK(i == 0 || leaf.slots[i - 1].key() < key);
+      ETCDD_CHECK(CommonPrefix(key, leaf.slots[0].key()) >= leaf.prefix);
+      ETCDD_CHECK(leaf.heads[i] == leaf.HeadOf(key));
+    }
+    const Summary exact = leaf.Summarize();
+    ETCDD_CHECK(leaf.summary.Describes(exact));
+    *keys += leaf.count;
+    return exact;
+  }
+  const auto& inner = *static_cast<const InnerNode*>(node);
+  ETCDD_CHECK(inner.count >= 1);
+  Summary sum;
+  for (uint32_t i = 0; i < inner.count; ++i) {
+    const std::string_view child_low = i == 0 ? low : std::string_view(inner.separators[i - 1]);
+    const std::string* child_high = i + 1 == inner.count ? high : &inner.separators[i];
+    const Summary exact = CheckNode(inner.children[i], height - 1, child_low, child_high, keys);
+    ETCDD_CHECK(inner.below[i].Describes(exact));
+    sum.Add(exact);
+  }
+  return sum;
+}
+
+void TreeIndex::CheckInvariants() const {
+  uint64_t keys = 0;
+  const Summary all = CheckNode(root_, height_, std::string_view(), nullptr, &keys);
+  ETCDD_CHECK(keys == size_);
+  ETCDD_CHECK(all.usage == usage());
+}
+
 }  // namespace etcdd::mvcc

@@ -339,4 +339,6 @@ StoreStats Store::stats() const {
   return stats;
 }
 
+void Store::CheckInvariants() const { state_->CheckInvariants(); }
+
 }  // namespace etcdd::mvcc

@@ -219,4 +219,33 @@ bool StoreState::Evict(uint64_t keys_max) {
   return true;
 }
 
+void StoreState::CheckInvariants() const {
+  absl::ReaderMutexLock lock(&mu_);
+  index_->CheckInvariants();
+  ETCDD_CHECK(visible_ <= latest_ && latest_ <= index_revision_);
+  ETCDD_CHECK(visible_compact_ <= latest_compact_ && latest_compact_ <= latest_);
+  ETCDD_CHECK(finished_compact_ <= visible_compact_);
+  auto live = static_cast<int64_t>(visible_keys_);
+  for (const auto& [record, delta] : live_changes_) live += delta;
+  ETCDD_CHECK(live == static_cast<int64_t>(LiveKeys()));
+  ETCDD_CHECK(holds_writes() || (deferred_deletes_.empty() && unwritten_.empty()));
+  uint64_t alive = 0;
+  ResidentBytes resident;
+  uint64_t evicted = 0;
+  uint64_t stubs = 0;
+  TreeIndex::Path path;
+  for (bool valid = index_->Seek({}, &path); valid; valid = index_->Next(&path)) {
+    const KeySlot& slot = path.slot();
+    ETCDD_CHECK(slot.current().revision.main <= index_revision_);
+    stubs += StubHeapBytes(slot.record());
+    if (slot.dead()) continue;
+    if (IsAlive(slot)) ++alive;
+    if (slot.resident()) resident.Add(slot.record());
+    if (!slot.resident()) ++evicted;
+  }
+  ETCDD_CHECK(resident.all == resident_.all && resident.large == resident_.large);
+  ETCDD_CHECK(evicted == evicted_ && stubs == stub_bytes_);
+  ETCDD_CHECK(alive == LiveKeys());
+}
+
 }  // namespace etcdd::mvcc

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <utility>
 
+#include "server/base/check.h"
 #include "server/base/random.h"
 
 namespace etcdd::mvcc {
@@ -54,7 +55,7 @@ class IntervalTree {
   bool empty() const { return size_ == 0; }
 
   // Aborts when order, heap property or end bounds are broken.
-  void CheckInvariants() const;
+  void CheckInvariants() const { ETCDD_CHECK(CheckNode(root_.get(), nullptr, nullptr) == size_); }
 
  private:
   struct Node {
@@ -158,7 +159,22 @@ class IntervalTree {
     }
   }
 
-  static size_t CheckNode(const Node* node, const Node* lower, const Node* upper);
+  // Returns the number of nodes.
+  static size_t CheckNode(const Node* node, const Node* lower, const Node* upper) {
+    if (node == nullptr) return 0;
+    ETCDD_CHECK(lower == nullptr || Compare(lower->begin, lower->end, *node) < 0);
+    ETCDD_CHECK(upper == nullptr || Compare(upper->begin, upper->end, *node) > 0);
+    bool last_is_below = node->last == node;
+    for (const Node* child : {node->left.get(), node->right.get()}) {
+      if (child == nullptr) continue;
+      ETCDD_CHECK(child->priority <= node->priority);
+      ETCDD_CHECK(!EndLess(node->last->end, child->last->end));
+      last_is_below |= node->last == child->last;
+    }
+    ETCDD_CHECK(last_is_below && !EndLess(node->last->end, node->end));
+    return 1 + CheckNode(node->left.get(), lower, node) +
+           CheckNode(node->right.get(), node, upper);
+  }
 
   Link root_;
   size_t size_ = 0;

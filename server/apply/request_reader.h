@@ -34,7 +34,7 @@ struct ParsedRequest {
 
 // Reads what any supported etcd and any earlier etcdd may have written. nullopt: the kind, or an
 // operation of a Txn, is unknown, or the bytes are no such request. `of_old_etcd`: the log is that
-// of etcd up to 3.6, for which a tag above 32 bits is an unknown field; etcdd 6f185a9 cuts the tag.
+// of etcd up to 3.6, for which a tag above 32 bits is an unknown field; etcdd 0.2 cuts the tag.
 std::optional<ParsedRequest> ReadRequest(RequestKind kind, std::string_view body,
                                          bool of_old_etcd = false);
 

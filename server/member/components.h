@@ -1,7 +1,7 @@
 #pragma once
 
-// Everything that a member consists of. EtcdServer builds it. Only the classes that connect the
-// components see this list: LocalMember, MemberEvents, MemoryAccounting and Proposals.
+// Everything that a member consists of. EtcdServer builds it. It passes this list only to the
+// classes that connect the components or report their status; all others use LocalMember.
 //
 // Confined to the loop. Components are destroyed from the last to the first.
 

@@ -8,6 +8,7 @@
 #include "mvcc/watch/watch_hub.h"
 #include "server/apply/quota.h"
 #include "server/base/api_error.h"
+#include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
@@ -482,6 +483,16 @@ void EtcdServer::Housekeeping() {
     own_.proposals->FailExpired(deadline);
     Housekeeping();
   }));
+}
+
+void EtcdServer::CheckInvariants() const {
+  own_.raft->node().CheckInvariants();
+  own_.state->CheckInvariants();
+  own_.apply->CheckInvariants();
+  own_.proposals->waiter().CheckInvariants();
+  own_.reader->CheckInvariants(applied_index());
+  ETCDD_CHECK(own_.snapshots->last_index() <= applied_index());
+  ETCDD_CHECK(!own_.stopped || own_.proposals->waiter().size() == 0);
 }
 
 }  // namespace etcdd::server

@@ -206,4 +206,12 @@ bool LinearizableReader::FailExpired(std::vector<Waiting>* reads, absl::Duration
   return any;
 }
 
+void LinearizableReader::CheckInvariants(uint64_t applied) const {
+  ETCDD_CHECK(applied_ <= applied);
+  ETCDD_CHECK(std::ranges::is_sorted(confirmed_, {}, &Confirmed::index));
+  ETCDD_CHECK(confirmed_.empty() || confirmed_.front().index > applied_);
+  ETCDD_CHECK(next_.size() + round_.size() <= kWaitingReadsMax);
+  ETCDD_CHECK(stopped_.ok() || (next_.empty() && round_.empty() && confirmed_.empty()));
+}
+
 }  // namespace etcdd::server

@@ -87,7 +87,20 @@ class RequestWaiter {
     return all;
   }
 
-  void CheckInvariants() const;
+  void CheckInvariants() const {
+    size_t count = 0;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < queue_.size(); ++i) {
+      if (queue_[i].waiter.done == nullptr) continue;
+      ETCDD_CHECK(Find(queue_[i].id) == i);
+      ETCDD_CHECK(queue_.front().deadline <= queue_[i].deadline);
+      ++count;
+      bytes += queue_[i].bytes;
+    }
+    ETCDD_CHECK(count == size_);
+    ETCDD_CHECK(bytes == waiting_bytes_);
+    ETCDD_CHECK(queue_.empty() || queue_.front().waiter.done != nullptr);
+  }
 
  private:
   struct Waiting {

@@ -61,7 +61,7 @@ Release ReleaseOf(const Cluster& cluster, std::optional<Release> joined);
 Version WrittenLevel(const Cluster& cluster, std::optional<Release> joined);
 
 // Whether entries without etcdd's mark (apply/wire.h) are taken for etcd's. If not, they are taken
-// for those of etcdd 6f185a9, which look the same and which it decides otherwise in two cases.
+// for those of etcdd 0.2, which look the same and which it decides otherwise in two cases.
 bool SharesLogWithEtcd(const Cluster& cluster, std::optional<Release> joined);
 
 // Follows the ClusterMemberAttrSetRequest that sets Cluster::met_etcd. It is field 1000 with the

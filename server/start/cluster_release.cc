@@ -159,7 +159,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
     WaitForOthers wait) {
   const std::vector<membership::Member> others = OthersOf(cluster, config);
   const bool must_know = membership::ParseVersion(cluster.version()) < membership::kOwnLevel;
-  // etcd 3.7 is named, too: its entries are not decided like those of etcdd 6f185a9.
+  // etcd 3.7 is named, too: its entries are not decided like those of etcdd 0.2.
   std::optional<membership::Release> writer;
   if (!restored && !must_know) writer = membership::NewestRelease(membership::kOwnLevel);
   if (others.empty()) return writer;

@@ -23,7 +23,7 @@ etcdd_binary(
     ${parsers}
   DEPENDS
     etcdd_memory_store
-    etcdd_mem_backend etcdd_inspect_raft
+    etcdd_mem_backend etcdd_raft
     etcdd_apply_wire etcdd_auth etcdd_bench_client etcdd_bolt_fixture etcdd_flags etcdd_json
     etcdd_membership etcdd_mvcc etcdd_proto etcdd_snap etcdd_transport etcdd_wal net_test_support
     etcdd_archive etcdd_objects etcdd_span resolv)

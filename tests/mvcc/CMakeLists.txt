@@ -18,7 +18,7 @@ etcdd_test(NAME image_test
 
 # etcd's database files.
 etcdd_library(NAME etcdd_bolt_fixture HEADERS bolt_fixture.h
-  DEPENDS etcdd_inspect_bolt etcdd_backend)
+  DEPENDS etcdd_bolt etcdd_backend)
 etcdd_test(NAME bolt_test
   SOURCES bolt_test.cc
   DEPENDS etcdd_mem_backend etcdd_bolt_fixture etcdd_mvcc absl::str_format absl::strings)
@@ -33,24 +33,20 @@ etcdd_test(NAME mvcc_store_test
           store_threads_test.cc cancelled_range_test.cc later_read_test.cc index_load_test.cc
           read_budget_test.cc gathered_pairs_test.cc deletion_test.cc page_counts_test.cc
           compaction_cost_test.cc
-  DEPENDS etcdd_inspect_store
-          etcdd_mem_backend etcdd_mvcc etcdd_backend absl::str_format)
+  DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_backend absl::str_format)
 etcdd_test(OPTIMISED NAME mvcc_store_property_test
   SOURCES store_property_test.cc store_model.cc
-  DEPENDS etcdd_inspect_store
-          etcdd_mem_backend etcdd_mvcc etcdd_backend etcdd_rocks_backend etcdd_test_support
+  DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_backend etcdd_rocks_backend etcdd_test_support
   TIMEOUT 900)
 
 etcdd_library(NAME etcdd_index_without_sizes HEADERS index_without_sizes.h DEPENDS etcdd_mvcc)
 etcdd_test(NAME mvcc_usage_test
   SOURCES usage_test.cc
-  DEPENDS etcdd_inspect_store
-          etcdd_mem_backend etcdd_index_without_sizes etcdd_mvcc etcdd_backend absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_index_without_sizes etcdd_mvcc etcdd_backend absl::strings)
 
 etcdd_test(NAME disposal_test
   SOURCES disposal_test.cc
-  DEPENDS etcdd_inspect_store
-          etcdd_mem_backend etcdd_watch etcdd_mvcc etcdd_backend etcdd_heap_use absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_watch etcdd_mvcc etcdd_backend etcdd_heap_use absl::strings)
 
 etcdd_test(NAME interval_tree_test
   SOURCES interval_tree_test.cc
@@ -58,13 +54,11 @@ etcdd_test(NAME interval_tree_test
 
 etcdd_test(NAME watch_hub_test
   SOURCES watch_hub_test.cc watch_catch_up_test.cc watch_memory_test.cc watch_store_test.cc
-  DEPENDS etcdd_inspect_watch
-          etcdd_mem_backend etcdd_watch etcdd_proto etcdd_test_support absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_watch etcdd_proto etcdd_test_support absl::strings)
 
 etcdd_test(NAME watch_model_test
   SOURCES watch_model_test.cc
-  DEPENDS etcdd_inspect_watch
-          etcdd_mem_backend etcdd_watch etcdd_proto etcdd_test_support absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_watch etcdd_proto etcdd_test_support absl::strings)
 
 etcdd_test(NAME huge_pages_test SOURCES huge_pages_test.cc DEPENDS etcdd_mvcc)
 if(NOT ETCDD_SANITIZE)

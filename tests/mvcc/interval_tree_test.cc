@@ -13,7 +13,6 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "mvcc/watch/watcher_group.h"
-#include "tests/inspection/interval_tree.h"
 
 namespace etcdd::mvcc {
 namespace {

@@ -3,7 +3,7 @@ etcdd_library(
   NAME etcdd_raft_support
   SOURCES memory_storage.cc script_text.cc
   HEADERS memory_storage.h script_text.h
-  DEPENDS etcdd_inspect_raft etcdd_raft)
+  DEPENDS etcdd_proto etcdd_raft)
 
 # These have helpers of the same names as other files, or as fields of a header's class.
 set_source_files_properties(election_scenario_test.cc interaction_env.cc leader_scenario_test.cc

@@ -93,7 +93,7 @@ etcdd_library(
     etcdd_config
     etcdd_repair
     etcdd_http
-    etcdd_inspect_member
+    etcdd_member
     etcdd_lifecycle
     etcdd_proto
     etcdd_raft

@@ -23,7 +23,7 @@ constexpr char kStaysLearner[] = "stays-learner";
 constexpr char kNewId[] = "new-member-id";
 constexpr char kCleared[] = "cleared";
 constexpr char kAddedAgain[] = "added-again";
-// Only etcdd 6f185a9 writes these two.
+// Only etcdd 0.2 writes these two.
 constexpr char kFormerId[] = "former-member-id";
 constexpr char kAskedToJoin[] = "asked-to-join";
 
@@ -72,7 +72,7 @@ absl::StatusOr<std::optional<Damage>> ReadNote(base::FileSystem& fs, const serve
   damage.cluster_id = ParseId(note, kClusterId);
   const auto applied = note.value(kAppliedIndex, nlohmann::json());
   if (applied.is_number_unsigned()) damage.applied_index = applied.get<uint64_t>();
-  // etcdd 6f185a9 leaves out what is false.
+  // etcdd 0.2 leaves out what is false.
   if (note.contains(kStaysLearner) || note.contains(kAskedToJoin) || former_id != 0) {
     damage.stays_learner = note.value(kStaysLearner, nlohmann::json()) == true;
   }

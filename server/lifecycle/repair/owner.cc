@@ -82,7 +82,7 @@ std::string DescribeLogPlace(const Place& place) {
                       " the storage");
 }
 
-// All that etcd and etcdd 6f185a9 tell: whether some member of the owner's cluster answers at URLs
+// All that etcd and etcdd 0.2 tell: whether some member of the owner's cluster answers at URLs
 // that it lists as the owner's.
 bool MayAnswerAsOwner(server::Host& host, const Owner& owner, absl::Duration timeout) {
   const auto reply = host.Ask(owner.peer_urls, {"GET", "/members", {}, {}, {}}, timeout);

@@ -25,7 +25,7 @@ constexpr double kLearnerReadyPart = 0.9;
 // for the promotion in between is not refused.
 constexpr int kLearnerWaitTicks = 10;
 constexpr absl::Duration kLearnerLookInterval = absl::Milliseconds(5);
-// The context of a removal by a repair. Members of etcd and of etcdd 6f185a9 do not read it.
+// The context of a removal by a repair. Members of etcd and of etcdd 0.2 do not read it.
 constexpr char kRemovalForRepair[] = R"({"etcddRepair":true})";
 // That of an operator's removal under `auto`. Older releases do not read it either.
 constexpr char kRemovalKeepsOut[] = R"({"etcddKeepOut":true})";
@@ -421,7 +421,7 @@ absl::Status Members::ApplyPromotion(uint64_t id, mvcc::Batch& batch) {
   return absl::OkStatus();
 }
 
-// Members of etcd and of etcdd 6f185a9 write no limit into the entry, and each applies its own
+// Members of etcd and of etcdd 0.2 write no limit into the entry, and each applies its own
 // flag. The log does not say what they made of it, so this member can only do the same. It keeps
 // the learners that others may have decided otherwise, until a later entry shows who exists.
 absl::Status Members::ApplyAddition(membership::MemberChange change, mvcc::Batch& batch) {

@@ -64,7 +64,7 @@ class Versions {
   // Whether every other member supported this level when it last answered; false while one has not
   // answered yet. The same caution holds.
   bool OthersSupport(mvcc::FeatureLevel level) const;
-  // Whether a member ran etcdd 6f185a9 when it last answered, or has been away since this one
+  // Whether a member ran etcdd 0.2 when it last answered, or has been away since this one
   // started, so that it may. The same caution holds.
   bool MayBeBesideFirstRelease() const;
 

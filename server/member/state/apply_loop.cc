@@ -15,6 +15,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/base/threads/pausable_work.h"
+#include "server/images/snapshot_installer.h"
 #include "server/membership/cluster_version.h"
 #include "server/start/applied_revision.h"
 #include "server/start/bootstrap.h"
@@ -535,6 +536,28 @@ void ApplyLoop::TellStreams() const {
     tell();
     next = streams_.upper_bound(name);
   }
+}
+
+void ApplyLoop::CheckInvariants() const {
+  if (stopped()) return;
+  const raft::RawNode& node = parts_.raft->node();
+  ETCDD_CHECK(node.applied() <= index_);
+  ETCDD_CHECK(index_ + (suspended() ? 1 : 0) <= node.committed());
+  ETCDD_CHECK(term_ <= node.term());
+  ETCDD_CHECK(state_ != State::kApplying && state_ != State::kWritten);
+  ETCDD_CHECK((state_ == State::kInstalling) == parts_.installer->installing());
+  const mvcc::Store& store = parts_.state->store();
+  const bool open = state_ == State::kChanging || state_ == State::kWriting;
+  ETCDD_CHECK(store.batch_open() == open);
+  ETCDD_CHECK(held_.has_value() == store.holds_writes());
+  ETCDD_CHECK(!held_ || state_ == State::kReady);
+  ETCDD_CHECK((work_ != nullptr) == (open || state_ == State::kDeciding));
+  ETCDD_CHECK((work_ != nullptr) == parts_.state->lessor().hides_changes());
+  ETCDD_CHECK(store.latest_revision() <= store.revision() + (open ? 1 : 0));
+  ETCDD_CHECK(store.latest_compact_revision() == store.compact_revision());
+  ETCDD_CHECK(open || effects_.results.empty());
+  // These would show before the commit.
+  ETCDD_CHECK(!suspended() || (!effects_.changes_auth && !effects_.sets_version));
 }
 
 }  // namespace etcdd::server

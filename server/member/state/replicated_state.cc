@@ -112,4 +112,9 @@ void ReplicatedState::ShowAlarms(bool active) {
   }
 }
 
+void ReplicatedState::CheckInvariants() const {
+  store_->CheckInvariants();
+  lessor_.CheckInvariants();
+}
+
 }  // namespace etcdd::server

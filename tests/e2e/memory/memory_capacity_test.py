@@ -13,7 +13,7 @@ import released
 from process_memory import MIB
 
 KINDS = ("keys", "leases", "watches", "connections")
-# Until the first refusal, with the batches of fill.Filler. 7bcdc80 has no memory limit. 6f185a9
+# Until the first refusal, with the batches of fill.Filler. etcdd 0.1 has no memory limit. 0.2
 # counts the watch of a connection, but not the connection, so it has no figure for those.
 # The count of connections stops at 19,000, for lack of open files.
 RELEASED = {

@@ -135,7 +135,7 @@ class LateDiskTest(RepairCase):
         self.assert_repaired(self.m.launch(), self.id)
 
     def test_a_note_is_not_obeyed(self):
-        """The first is as etcdd 6f185a9 leaves it after a start without the log."""
+        """The first is as etcdd 0.2 leaves it after a start without the log."""
         for text in (json.dumps({"part": "log", "found": "there is no WAL", "asked-to-join": True,
                                  "others": [[self.other.peer_url]],
                                  "own-peer-urls": [self.m.peer_url]}),

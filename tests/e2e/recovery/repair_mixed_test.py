@@ -1,4 +1,4 @@
-"""Repairs of a log beside members of etcd and of etcdd 6f185a9."""
+"""Repairs of a log beside members of etcd and of etcdd 0.2."""
 
 import unittest
 

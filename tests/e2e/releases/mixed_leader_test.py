@@ -1,4 +1,4 @@
-"""Changes of leader beside a member of etcd or of etcdd 6f185a9. Writes through this release are
+"""Changes of leader beside a member of etcd or of etcdd 0.2. Writes through this release are
 proposed again, and that other program must not let their first attempt in as well."""
 
 import unittest

@@ -87,7 +87,7 @@ class UsageReleasesTest(UsageCase):
 
 
 class ReserveUpgradeTest(UsageCase):
-    """d82ae20 has quotas, but no reserves for deletions."""
+    """etcdd 0.3 has quotas, but no reserves for deletions."""
 
     def restart(self, cluster, m, program):
         """After a kill it applies its log again."""

@@ -1,2 +1,2 @@
 etcdd_test(NAME lessor_test SOURCES lessor_test.cc
-  DEPENDS etcdd_mem_backend etcdd_inspect_lease etcdd_backend etcdd_test_support)
+  DEPENDS etcdd_mem_backend etcdd_lease etcdd_backend etcdd_test_support)

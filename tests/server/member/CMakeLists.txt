@@ -2,7 +2,7 @@
 etcdd_library(NAME etcdd_member_fixture
   SOURCES member_fixture.cc
   HEADERS member_fixture.h recording_transport.h
-  DEPENDS etcdd_mem_backend etcdd_inspect_member etcdd_backend etcdd_proto etcdd_test_support
+  DEPENDS etcdd_mem_backend etcdd_member etcdd_backend etcdd_proto etcdd_test_support
           etcdd_wal)
 etcdd_test(NAME server_test
   SOURCES

@@ -1,4 +1,4 @@
-// What a member makes of entries that etcd, etcdd 6f185a9 or a newer release has written.
+// What a member makes of entries that etcd, etcdd 0.2 or a newer release has written.
 
 #include <string>
 #include <utility>
@@ -75,7 +75,7 @@ class LogRulesTest : public ::testing::Test {
     member_.server->events().OnMessage(std::move(append));
     member_.Run();
   }
-  // As etcd and etcdd 6f185a9 write it.
+  // As etcd and etcdd 0.2 write it.
   void Commit(RequestKind kind, std::string_view body, std::string_view user = "root") {
     Commit(apply::EncodeInternalRequest({last_, user, auth().revision()}, kind, body));
   }
@@ -335,7 +335,7 @@ TEST_F(LogRulesTest, BesideEtcd36AWaitingClientDoesNotDecideATxn) {
   EXPECT_THAT(std::string(answer.message()), HasSubstr("was carried out"));
 }
 
-// etcdd 6f185a9 has refused learner 5, the second one. This member allows two.
+// etcdd 0.2 has refused learner 5, the second one. This member allows two.
 class RefusedLearnerTest : public LogRulesTest {
  protected:
   void SetUp() override {

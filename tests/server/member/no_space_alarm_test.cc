@@ -168,7 +168,7 @@ TEST_F(NoSpaceAlarmTest, AClientsAlarmThatALateEntryHasEndedComesBack) {
   EXPECT_FALSE(StaysFor());
 }
 
-// etcdd 6f185a9 stores a member's alarm as it stores a client's.
+// etcdd 0.2 stores a member's alarm as it stores a client's.
 TEST_F(NoSpaceAlarmTest, OneOfAnUnknownSenderDoesNotComeBack) {
   Propose(AlarmRequest::ACTIVATE, id_ + 1, Proposer::kAnyone);
   Restart();

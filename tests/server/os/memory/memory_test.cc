@@ -183,7 +183,7 @@ TEST(MemoryBudgetTest, AllPartsFitWhateverTheLimit) {
   }
 }
 
-// What 6f185a9 gave to keys, leases and watches, and to one reply. d82ae20 gave no more.
+// What etcdd 0.2 gave to keys, leases and watches, and to one reply. 0.3 gave no more.
 TEST(MemoryBudgetTest, NoLimitHoldsLessThanInAnEarlierRelease) {
   for (uint64_t limit = kMemoryLimitBytesMin; limit <= 512 * kGiB; limit += limit / 23) {
     SCOPED_TRACE(limit);

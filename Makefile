@@ -1,11 +1,12 @@
 # The thin front of the build; CMakePresets.json and ctest do the work.
 
-PACKAGES := $(shell packaging/packages.sh packages.txt)
-TEST_PACKAGES := $(shell packaging/packages.sh packages-test.txt)
+PACKAGES = $(if $(ON_DEBIAN),$(shell packaging/packages.sh packages.txt))
+TEST_PACKAGES = $(if $(ON_DEBIAN),$(shell packaging/packages.sh packages-test.txt))
+UNIT_TEST_PACKAGES = curl git openssl python3-grpcio
 # The same package for every processor.
 HEADER_PACKAGES := libcli11-dev nlohmann-json3-dev
-ARM64_PACKAGES := $(patsubst %-dev,%-dev:arm64,$(filter-out $(HEADER_PACKAGES),$(PACKAGES))) \
-                  $(HEADER_PACKAGES) dpkg-dev file g++-aarch64-linux-gnu qemu-user
+ARM64_PACKAGES = $(patsubst %-dev,%-dev:arm64,$(filter-out $(HEADER_PACKAGES),$(PACKAGES))) \
+                 $(HEADER_PACKAGES) dpkg-dev file g++-aarch64-linux-gnu qemu-user
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 JOBS ?= $(shell nproc)
 # ON: a compiler warning fails the build.
@@ -18,8 +19,15 @@ CLUSTER_DIR ?= cluster.etcd
 # With the commit, and without.
 BUILD_VERSION = $(firstword $(shell packaging/version.sh))
 VERSION = $(firstword $(subst +, ,$(BUILD_VERSION)))
-ON_DEBIAN = $(shell grep -sx ID=debian /etc/os-release)
-ON_DEBIAN_12 = $(and $(ON_DEBIAN),$(shell grep -x 'VERSION_ID="12"' /etc/os-release))
+OS_RELEASE := $(or $(wildcard /etc/os-release),/usr/lib/os-release)
+# Empty where apt cannot install the libraries: there the build runs in a Debian 12 container.
+ON_DEBIAN := $(shell command -v apt-get >/dev/null && grep -sqx ID=debian $(OS_RELEASE) && \
+               ! grep -qxE 'VERSION_ID="(.|10|11)"' $(OS_RELEASE) && echo yes)
+IN_CONTAINER = packaging/in_debian.sh bookworm JOBS=$(JOBS) WERROR=$(WERROR)
+SERVER = build$(if $(ON_DEBIAN),,/bookworm)/release/cmd/etcdd/etcdd
+# with_glibc(directory): goes before a command that starts SERVER and writes to the directory.
+with_glibc = $(if $(ON_DEBIAN),,packaging/with_glibc.sh $(SERVER) $(1))
+ON_DEBIAN_12 = $(and $(ON_DEBIAN),$(shell grep -x 'VERSION_ID="12"' $(OS_RELEASE)))
 # The binaries of this machine's tarball. They are always built on Debian 12.
 BUNDLE = build$(if $(ON_DEBIAN_12),,/bookworm)/release/bundle
 PREFIX ?= /usr/local
@@ -38,6 +46,8 @@ IS_INSTALLED = dpkg-query -W -f='$${Status}' $$p 2>/dev/null | grep -q 'install 
 configure = out=$$(cmake --preset $(1) -DETCDD_WERROR=$(WERROR) -DETCDD_STATIC=$(STATIC) 2>&1) || \
             { echo "$$out"; exit 1; }
 define install_missing
+	@[ -n '$(ON_DEBIAN)' ] || { echo 'make $(MAKECMDGOALS) needs Debian 12 or 13. On this system,' \
+	  'use make run, cluster, compose, test, tarball or image (docs/install.md).' >&2; exit 1; }
 	@missing=$$(for p in $(1); do $(IS_INSTALLED) || printf '%s ' $$p; done); \
 	if [ -n "$$missing" ]; then \
 	  echo "installing: $$missing"; \
@@ -47,7 +57,7 @@ define install_missing
 endef
 
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
-.PHONY: lint test-long test-ecosystem deps deps-test build release image
+.PHONY: lint test-unit test-long test-ecosystem deps deps-test build release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz
 .PHONY: sanitize-build deps-go test-outside-ci test-in-arm64
 .PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64
@@ -61,6 +71,7 @@ help:
 	@echo 'make tarball   binaries for any Linux with glibc 2.34, in build/dist'
 	@echo 'make dist      the same for amd64 and arm64; needs Docker'
 	@echo 'make build     the programs and all tests, into build/release'
+	@echo 'make test-unit only the unit tests, which need no other servers and no browser'
 	@echo 'make test      build, and run the short tests'
 	@echo 'make test-long the long ones: Docker, beside etcd and earlier releases, many faults'
 	@echo 'make image     the container image etcdd:$(VERSION)'
@@ -83,23 +94,53 @@ deps-test: deps
 	@$(if $(NEW_SERVICES),[ ! -d /run/systemd/system ] || \
 	  $(SUDO) systemctl disable --now $(NEW_SERVICES))
 
-release: deps
-	@$(call configure,release)
-	cmake --build --preset release --target etcdd etcdd-bench etcddutl etcdd_pages -j $(JOBS)
-
 build: deps-test
 	@$(call configure,release)
 	cmake --build --preset release -j $(JOBS)
 
+ifneq ($(ON_DEBIAN),)
+release: deps
+	@$(call configure,release)
+	cmake --build --preset release --target etcdd etcdd-bench etcddutl etcdd_pages -j $(JOBS)
+
+# Tests of processes run after the others: the simulator would take their CPUs.
+test: build
+	@$(REPORT) release "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
+	  "-j $(JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
+
+test-unit: deps
+	$(call install_missing,$(UNIT_TEST_PACKAGES))
+	@$(call configure,release)
+	cmake --build --preset release -j $(JOBS)
+	@$(REPORT) release '-j $(JOBS) -L fast'
+
+tarball: bundle
+	packaging/tarball.py build/dist $(BUNDLE)
+else
+release: $(SERVER)
+
+# Each container downloads its packages, so one starts only when a source has changed.
+$(SERVER): $(shell find CMake* cmake cmd mvcc proto raft server snap wal -type f ! -name '* *')
+	$(IN_CONTAINER) release
+	touch $@
+
+test test-unit:
+	$(IN_CONTAINER) $@
+
+tarball:
+	$(IN_CONTAINER) tarball
+	cp -R build/bookworm/dist build/
+endif
+
 run: release
 	@echo 'The console is at http://127.0.0.1:2379/console/'
-	exec build/release/cmd/etcdd/etcdd --data-dir $(DATA_DIR) --enable-console
+	exec $(call with_glibc,$(DATA_DIR)) $(SERVER) --data-dir $(DATA_DIR) --enable-console
 
 cluster: release
-	exec docker/local_cluster.sh build/release/cmd/etcdd/etcdd $(CLUSTER_DIR)
+	exec $(call with_glibc,$(CLUSTER_DIR)) docker/local_cluster.sh $(SERVER) $(CLUSTER_DIR)
 
 # DESTDIR= is for who makes a package of it.
-install: release
+install: deps release
 	cmake --install build/release --strip --prefix "$(PREFIX)"
 
 # The programs under the names `etcd` and `etcdutl`, too.
@@ -107,7 +148,7 @@ install-names: install
 	cmake --install build/release --prefix "$(PREFIX)" --component names
 	cmake --install build/release --prefix "$(PREFIX)" --component unit_name
 
-package: release
+package: deps release
 	$(call install_missing,dpkg-dev file)
 	cpack --config build/release/CPackConfig.cmake -B build/packages
 
@@ -122,7 +163,7 @@ package-arm64: deps-arm64
 	cpack --config build/arm64/CPackConfig.cmake -B build/packages
 
 test-arm64: deps-arm64
-	$(call install_missing,curl git openssl python3 python3-grpcio)
+	$(call install_missing,$(UNIT_TEST_PACKAGES))
 	@$(call configure,arm64)
 	cmake --build --preset arm64 -j $(JOBS)
 	@$(REPORT) arm64 '-j $(JOBS)'
@@ -134,18 +175,17 @@ deps-dist: deps-go
 bundle: override STATIC = ON
 bundle: deps-dist $(if $(ON_DEBIAN_12),deps)
 ifeq ($(ON_DEBIAN_12),)
-	packaging/in_debian.sh bookworm release JOBS=$(JOBS)
+	$(IN_CONTAINER) bundle
 else
 	@$(call configure,release)
 	cmake --build --preset release --target etcdd_bundle -j $(JOBS)
+	@packaging/pending_updates.py $(BUNDLE)/sbom.cdx.json
 endif
 
 bundle-arm64: deps-arm64
 	@$(call configure,arm64)
 	cmake --build --preset arm64 --target etcdd_bundle -j $(JOBS)
-
-tarball: bundle
-	packaging/tarball.py build/dist $(BUNDLE)
+	@packaging/pending_updates.py build/arm64/bundle/sbom.cdx.json
 
 dist: bundle
 	@[ "$$(uname -m)" = x86_64 ] || { echo 'make dist needs amd64; use make tarball'; exit 1; }
@@ -178,11 +218,6 @@ compose: image
 
 compose-down:
 	$(COMPOSE) down --volumes
-
-# Tests of processes run after the others: the simulator would take their processors.
-test: build
-	@$(REPORT) release "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
-	  "-j $(JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
 
 FOUND_GO = $(shell command -v go || ls /usr/local/go/bin/go 2>/dev/null)
 deps-go:
@@ -219,7 +254,7 @@ mutation: deps-test
 test-in-arm64: deps-test
 	packaging/in_debian.sh bookworm test-arm64
 
-bench: release deps-test
+bench: deps-test release
 	tests/bench/compare.sh
 	tests/bench/lists.sh etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
 	tests/bench/kubernetes.py --nodes 5000 --seconds 60 etcd=etcd etcdd=build/release/cmd/etcdd/etcdd

@@ -10,6 +10,15 @@ readonly PUBLISHED=debian:$RELEASE-slim
 readonly OWN=etcdd-base:$RELEASE
 readonly PULL_SECONDS=300
 
+if ! command -v docker >/dev/null; then
+  echo "This command needs Docker, because it builds in a Debian container. Install Docker." >&2
+  exit 1
+fi
+if ! error=$(docker version 2>&1 >/dev/null); then
+  echo "$error" >&2
+  echo "Docker does not answer. Start it, and run this as root or in the group docker." >&2
+  exit 1
+fi
 for image in "$PUBLISHED" "$OWN"; do
   if docker image inspect "$image" >/dev/null 2>&1; then
     echo "$image"

@@ -21,11 +21,14 @@ volumes=(--volume "$root:/src/etcdd:ro" --volume "$root/build/$release:/src/etcd
 # Samples that some tests read.
 [ ! -d "$root/../shared" ] || volumes+=(--volume "$root/../shared:/src/shared:ro")
 
-exec docker run --rm --init "${volumes[@]}" --workdir /src/etcdd \
+# SELinux would deny the container the sources. Their owner, as the container sees it, is the right
+# owner of the results under rootless Docker too.
+exec docker run --rm --init --security-opt label=disable "${volumes[@]}" --workdir /src/etcdd \
   --env CCACHE_DIR=/src/etcdd/build/ccache --env DEBIAN_FRONTEND=noninteractive \
   --env ETCDD_SOURCE_STAMP="$("$root/packaging/version.sh")" \
-  --env OWNER="$(id -u):$(id -g)" "$image" sh -ec '
-    trap "chown -hR $OWNER build" EXIT
+  --env GOPROXY --env GOSUMDB --env TINI_KILL_PROCESS_GROUP=1 "$image" sh -ec '
+    trap "chown -hR --reference=. build" EXIT
+    trap "exit 130" INT TERM
     apt-get update -qq
     apt-get install -y -qq --no-install-recommends make
     make "$@"' make "$@"

@@ -228,6 +228,7 @@ etcdd_e2e_test(NAME lintian_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME package_test TIMEOUT 1200 LABELS docker)
 etcdd_e2e_test(NAME tarball_test TIMEOUT 1200 LABELS long)
 etcdd_e2e_test(NAME tarball_build_test TIMEOUT 1200 LABELS long)
+etcdd_e2e_test(NAME other_linux_test TIMEOUT 120)
 etcdd_e2e_test(NAME version_test TIMEOUT 120)
 
 # ../chart/

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """How the tarball is made, and that its binaries take over from earlier releases."""
 
+import json
 import os
 import pathlib
 import shutil
@@ -74,6 +75,15 @@ class TarballBuildTest(case.ProcessesTest):
         (bundle / "licenses/openssl.txt").unlink()
         with self.assertRaisesRegex(AssertionError, "lacks the license of openssl"):
             image.run(tarball.ROOT / "packaging/tarball.py", self.scratch, bundle)
+
+    def test_a_pending_update_of_a_bundled_library_is_reported(self):
+        sbom = self.scratch / "sbom.cdx.json"
+        sbom.write_text(json.dumps({"components": [{"name": "openssl", "version": "3.0.9-1"},
+                                                   {"name": "zlib", "version": "9:1"}]}))
+        done = subprocess.run([tarball.ROOT / "packaging/pending_updates.py", sbom],
+                              capture_output=True, text=True, check=True)
+        self.assertRegex(done.stderr, r"contain openssl 3\.0\.9-1, but apt offers 3\.")
+        self.assertNotIn("zlib", done.stderr)
 
     def test_data_of_all_earlier_releases_opens(self):
         image.run(tarball.ROOT / "tests/e2e/run.py", "released_test", env={

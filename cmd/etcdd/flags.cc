@@ -436,7 +436,7 @@ absl::StatusOr<ConfigFile> ReadConfigFile(const std::string& path) {
 // Everything behind the command line itself: variables or the config file, rules, and the config.
 void Conclude(const std::vector<std::string>& arguments,
               const std::vector<std::string>& environment, FlagValues values,
-              const std::vector<std::string>& words, ParsedFlags* parsed) {
+              const std::vector<std::string>& words, bool reads_secrets, ParsedFlags* parsed) {
   absl::Status status;
   if (!words.empty()) {
     status = absl::InvalidArgumentError(Quoted(words.front()) + " is not a valid flag");
@@ -474,7 +474,9 @@ void Conclude(const std::vector<std::string>& arguments,
   if (status.ok()) {
     config = MakeConfig(values);
     status = config.status();
-    if (status.ok()) status = AddSecrets(values, environment, &*config, &parsed->notices);
+  }
+  if (status.ok() && reads_secrets) {
+    status = AddSecrets(values, environment, &*config, &parsed->notices);
   }
   if (!status.ok()) {
     AddRunning(arguments, &parsed->notices);
@@ -500,7 +502,7 @@ std::string VariableName(std::string_view flag) {
 }
 
 ParsedFlags ParseFlags(const std::vector<std::string>& arguments,
-                       const std::vector<std::string>& environment) {
+                       const std::vector<std::string>& environment, bool reads_secrets) {
   ScannedLine scanned = ScanLine(arguments);
   if (!scanned.error.empty()) return LibraryError(scanned.error);
 
@@ -522,7 +524,7 @@ ParsedFlags ParseFlags(const std::vector<std::string>& arguments,
     parsed.standard_output = VersionText();
     return parsed;
   }
-  Conclude(arguments, environment, std::move(values), scanned.words, &parsed);
+  Conclude(arguments, environment, std::move(values), scanned.words, reads_secrets, &parsed);
   return parsed;
 }
 

@@ -43,8 +43,10 @@ struct ParsedFlags {
 //
 // With --config-file, or its variable, the file says everything: other flags are read only to find
 // mistakes, and other variables not at all.
+//
+// Without `reads_secrets`, the files of secrets need not exist, and the config lacks them.
 ParsedFlags ParseFlags(const std::vector<std::string>& arguments,
-                       const std::vector<std::string>& environment);
+                       const std::vector<std::string>& environment, bool reads_secrets = true);
 
 // Sets up the log and writes everything that `parsed` holds to where it belongs. False when the
 // log cannot be written as the config asks, which is reported as well.

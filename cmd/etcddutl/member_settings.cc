@@ -76,7 +76,8 @@ absl::StatusOr<server::Config> ReadConfig(const std::string& env_file, const std
   if (!env_file.empty()) {
     ETCDD_ASSIGN_OR_RETURN(environment, LoadEnvironment(env_file));
   }
-  cmd::ParsedFlags parsed = cmd::ParseFlags({"etcdd", "--config-file=" + yaml}, environment);
+  cmd::ParsedFlags parsed =
+      cmd::ParseFlags({"etcdd", "--config-file=" + yaml}, environment, /*reads_secrets=*/false);
   if (parsed.run) return std::move(parsed.config);
   std::string reason = "etcdd would not start with these settings";
   for (const cmd::Notice& notice : parsed.notices) {

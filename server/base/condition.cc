@@ -82,7 +82,7 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"backup_behind", kWarning, "Recent writes are not in the backup.",
        "Check the store of --backup-url, and that all members have the flag."},
       {"backup_has_gap", kWarning, "Some times within --backup-retention cannot be restored.",
-       "Put files back from a copy. Or delete damaged ones, and run `etcddutl backup prune URL "
+       "Put files back from a copy. Or delete corrupt ones, and run `etcddutl backup prune URL "
        "--accept-loss`."},
       {"backup_left_behind", kWarning,
        "The backup has writes that this forced or restored cluster lacks.",

@@ -188,9 +188,8 @@ absl::Status Config::Validate() const {
   if (IsAuto() && (discovery.UsesRegistry() || discovery.UsesDns())) {
     return Invalid("--initial-cluster-state=auto needs --initial-cluster, not discovery");
   }
-  if (!backup.restores_if_empty && (backup.is_read_only || !backup.restore_timeline.empty())) {
-    return Invalid(backup.is_read_only ? "--backup-read-only" : "--backup-restore-timeline",
-                   " needs --backup-restore-if-empty");
+  if (backup.is_read_only && !backup.restores_if_empty) {
+    return Invalid("--backup-read-only needs --backup-restore-if-empty");
   }
   if (backup.restores_if_empty && (!IsAuto() || backup.url.empty())) {
     return Invalid("--backup-restore-if-empty needs --backup-url and --initial-cluster-state=auto");

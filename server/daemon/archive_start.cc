@@ -1,6 +1,7 @@
 #include "server/daemon/archive_start.h"
 
 #include "absl/strings/str_cat.h"
+#include "server/backup/archive/log_file.h"
 #include "server/backup/progress.h"
 #include "server/backup/replay/check_files.h"
 #include "server/backup/replay/recovery_plan.h"
@@ -17,6 +18,14 @@ constexpr absl::Duration kArchiveWaitBeforeForcing = absl::Seconds(3);
 auto OpenWithoutRetries(const BackupConfig& config) {
   return objects::OpenObjectStore(
       config.url, {.key_file = config.key_file, .retry_time = absl::ZeroDuration()});
+}
+
+// A file server that loses power may keep only a part of the last upload. The plan ends before an
+// empty file, which loses no more than if that upload had not begun.
+void DiscountTornUpload(objects::ObjectStore& store, archive::Timeline& timeline) {
+  std::vector<archive::File>& logs = timeline.generations.back().logs;
+  if (logs.empty() || logs.back().level > 0) return;
+  if (absl::IsDataLoss(archive::ReadLog(store, logs.back()).status())) logs.back().stored_bytes = 0;
 }
 
 }  // namespace
@@ -58,7 +67,8 @@ absl::Status RestoreArchive(DaemonHost& host, const Config& config, const Bootst
                             uint64_t memory_limit_bytes) {
   ETCDD_ASSIGN_OR_RETURN(const auto store,
                          objects::OpenObjectStore(config.backup.url, {config.backup.key_file}));
-  ETCDD_ASSIGN_OR_RETURN(const archive::Catalog catalog, replay::ReadSteadyCatalog(*store));
+  ETCDD_ASSIGN_OR_RETURN(archive::Catalog catalog, replay::ReadSteadyCatalog(*store));
+  for (archive::Timeline& timeline : catalog.timelines) DiscountTornUpload(*store, timeline);
   if (catalog.timelines.empty())
     return absl::NotFoundError("the backup is gone; start the member again");
   const auto plan = replay::PlanRecovery(

@@ -278,6 +278,9 @@ class Daemon {
     clients_.Report(out);
     audit_log_.Report(out);
     if (const auto backup = backup_.status()) ReportBackup(*backup, out);
+    if (config_.backup.is_read_only) {
+      out->push_back({base::ConditionKind::kBackupBehind, "this member has --backup-read-only"});
+    }
   }
 
   void Serve() {

@@ -34,6 +34,14 @@ absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form)
     break;
   }
   for (const archive::Origin& record : archive::AcceptingOrigins(opened.catalog, *plan.timeline)) {
+    // Whoever accepts a gap may not mean to have these writes deleted.
+    if (!plan.gap.empty()) {
+      std::fprintf(stderr,
+                   "Warning: timeline %s has writes that this one lacks. Run the command again to "
+                   "give them up too\n",
+                   record.parent->Name().c_str());
+      continue;
+    }
     const std::string name = record.Name();
     if (!flags.dry_run) ETCDD_RETURN_IF_ERROR(store.Put(name, archive::EncodeHeader(name, {})));
     accepted.push_back(absl::StrCat("the writes of timeline ", record.parent->Name(),

@@ -112,8 +112,8 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
       });
   prune
       .add_flag("--accept-loss", flags->accept_loss,
-                "Delete nothing now. End the warnings about gaps, and about writes that a forced "
-                "or restored cluster left behind; those writes then expire")
+                "End the warning about a gap, or else about writes that a forced or restored "
+                "cluster left behind. Members delete those writes once they have expired")
       ->excludes("--retention", "--yes");
 
   AddArchiveRestoreFlags(

@@ -66,7 +66,9 @@ void AddPlan(const BackupFlags& flags, const OpenedArchive& opened,
   if (plan.ok() && !plan->left_behind.empty()) findings->notes.push_back(plan->left_behind);
   if (!findings->problems.empty()) return;  // they name the files
   if (!plan.ok()) return findings->AddProblem(plan.status());
-  if (plan->has_lost_files) findings->problems.push_back(plan->gap);
+  if (plan->has_lost_files)
+    findings->problems.push_back(plan->gap +
+                                 ". If that is intended, run `backup prune --accept-loss`");
 }
 
 absl::StatusOr<Findings> Examine(const BackupFlags& flags, const OpenedArchive& opened,

@@ -84,6 +84,7 @@ std::vector<Origin> AcceptingOrigins(const Catalog& catalog, const Timeline& tim
     if (child->origins.empty()) continue;
     Origin record = child->origins.front();
     const Timeline* parent = record.parent.has_value() ? catalog.Find(*record.parent) : nullptr;
+    if (child->cause == Cause::kForced) record.reason = Origin::Reason::kForced;  // also if moved
     if (parent == nullptr || record.IsBesideParent()) continue;
     if (catalog.IsSuperseded(*parent) && LeftBehindBy(catalog, *parent) == nullptr) continue;
     record.parent_end_index = parent->newest.index;

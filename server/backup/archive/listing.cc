@@ -24,6 +24,7 @@ constexpr size_t kEndNamesMax = 6000;
 constexpr size_t kCopiesMax = 100;
 // Once a listing holds the names of so many full folders, each further one gets a page.
 constexpr size_t kFullFoldersMax = 4;
+constexpr size_t kMarkProbesMax = 200;
 
 // Names that sort by a number of `digits` digits after `prefix`.
 struct Series {
@@ -118,8 +119,27 @@ class Lister {
     std::erase_if(end,
                   [&](const objects::ObjectInfo& one) { return one.name <= names.back().name; });
     std::ranges::move(end, std::back_inserter(names));
+    if (last.kind == FileKind::kHeartbeat) ETCDD_RETURN_IF_ERROR(AddRetentionMark());
     after_ = std::exchange(folder_, {});
     ++after_.back();  // the first text after all names of the folder
+    return absl::OkStatus();
+  }
+
+  // The last mark is among the skipped heartbeats, and has the position of a recent base.
+  absl::Status AddRetentionMark() {
+    Names& names = listing_.names;
+    for (size_t i = folder_begin_, tried = 0; i-- > 0 && tried < kMarkProbesMax;) {
+      File mark = ParseName(names[i].name).value_or(File());
+      if (mark.kind != FileKind::kBase) continue;
+      if (mark.generation != last_.generation) break;
+      ++tried;
+      mark.kind = FileKind::kHeartbeat;
+      mark.tag = 0;
+      ETCDD_ASSIGN_OR_RETURN(const Names found, store_.ListFirst(mark.Name(), "", 1));
+      if (found.empty()) continue;
+      if (std::ranges::find(names, found.front()) == names.end()) names.push_back(found.front());
+      break;
+    }
     return absl::OkStatus();
   }
 

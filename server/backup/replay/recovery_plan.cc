@@ -28,7 +28,7 @@ void StopBeforeEmptyFiles(RecoveryPlan& plan) {
   plan.target = RecoveryTarget::OfIndex(end.index);
   plan.window.last = end;
   plan.shortfall =
-      absl::StrCat(generation.logs.back().Name(), " is empty, so the writes after ",
+      absl::StrCat(generation.logs.back().Name(), " is empty or cut, so the writes after ",
                    PositionText(end), " up to revision ", plan.chain->end.revision, " are lost");
 }
 
@@ -45,7 +45,9 @@ void FindGap(const RecoveryRequest& request, RecoveryPlan& plan) {
   const Timeline& timeline = *plan.timeline;
   const Position& from = plan.window.first;
   const absl::Duration retention = request.retention.value_or(
-      timeline.origins.empty() ? absl::ZeroDuration() : archive::RecordedRetention(timeline));
+      timeline.origins.empty()
+          ? absl::ZeroDuration()
+          : std::ranges::min(timeline.origins, {}, &Origin::retention).retention);
   if (timeline.given_up_before >= from.index || request.now - from.time >= retention) return;
   const auto is_gap = [](const Origin& one) { return one.reason == Origin::Reason::kGap; };
   if (timeline.spans.size() > 1) {
@@ -101,6 +103,12 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const archive::Catalog& catalog,
   plan.window = plan.timeline->spans.back();
   if (plan.target.kind == RecoveryTarget::Kind::kNewest) StopBeforeEmptyFiles(plan);
   FindGap(request, plan);
+  // No member checks the expired files that a repository refuses to delete.
+  for (const archive::Chain& chain : plan.timeline->chains) {
+    const uint64_t index = chain.base.end.index;
+    if (index > plan.window.first.index && index <= plan.timeline->given_up_before)
+      plan.window.first = chain.base.end;
+  }
   plan.left_behind = LeftBehindText(catalog, *plan.timeline);
   return plan;
 }

@@ -21,7 +21,7 @@ struct RecoveryRequest {
   std::string timeline = {};  // its name, or the beginning of it; empty: the origins decide
   RecoveryTarget target = {};
   absl::Time now;
-  // How far back the timeline should reach. By default the longest retention that it has recorded.
+  // How far back the timeline should reach. By default the shortest retention in its origins.
   std::optional<absl::Duration> retention = {};
 };
 

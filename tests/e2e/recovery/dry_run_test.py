@@ -132,7 +132,11 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
             client.Alarm(api.AlarmRequest(action=1, memberID=member_id, alarm=2))
             self.shipped(client)
         one.kill()
-        os.truncate(self.files("log")[-1], 0)
+        last = self.files("log")[-1]
+        os.truncate(last, last.stat().st_size - 3)
+        drill = self.member("--backup-url", self.url, *RESTORE, "--backup-read-only").start()
+        self.assertIn("--backup-read-only", self.warns(drill, "backup_behind"))
+        os.truncate(last, 0)
         shutil.rmtree(one.data_dir)
         back = self.archiving(*RESTORE)
         self.put(back, b"new")

@@ -49,6 +49,7 @@ class RestoreSettingsTest(restore_case.RestoreTest):
         credentials = "".join(f"{name} = '{s3.environment()[name]}'\r\n"
                               for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"))
         file = self.env_file(f'{credentials}ETCD_BACKUP_KEY_FILE="{key}"\n'
+                             "ETCD_JOIN_SECRET_FILE=/gone\nETCD_ROOT_PASSWORD_FILE=/gone\n"
                              f"OTHER=$(touch {self.path('ran')})\nexport ETCD_NAME=ignored\n")
         shell = s3.environment(AWS_ACCESS_KEY_ID="other", AWS_SESSION_TOKEN="other",
                                AWS_EC2_METADATA_DISABLED="true", ETCD_DATA_DIR=self.path("other"))

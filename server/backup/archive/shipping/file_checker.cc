@@ -16,12 +16,13 @@ namespace {
 // A store that deletes nothing holds expired files without end. Retention counts time more
 // cautiously than this, so one more base is read.
 uint64_t FirstIndexToRead(const Timeline& timeline, absl::Time since) {
+  if (timeline.given_up_before != 0) return timeline.given_up_before;
   int older = 0;
   for (auto chain = timeline.chains.rbegin(); chain != timeline.chains.rend(); ++chain) {
     if (chain->base.end.time > since || !chain->proof.has_value()) continue;
-    if (++older == 2) return std::max(chain->base.end.index, timeline.given_up_before);
+    if (++older == 2) return chain->base.end.index;
   }
-  return timeline.given_up_before;
+  return 0;
 }
 
 }  // namespace
@@ -37,6 +38,8 @@ absl::StatusOr<FileChecker::Findings> FileChecker::Round(
     const uint64_t first = FirstIndexToRead(*timeline, since);
     for (const File& file : list) {
       if (file.end.index < first) continue;
+      // The restore that ended before an ancestor's last file has reported it.
+      if (timeline != timelines.back() && &file == &list.back() && file.stored_bytes == 0) continue;
       auto read = known.extract(file.Name());
       files.emplace_back(read.empty() ? 0 : read.mapped(), &file, timeline);
       whole_.insert(std::move(read));

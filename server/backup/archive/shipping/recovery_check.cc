@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "server/backup/archive/header.h"
 #include "server/backup/replay/check_files.h"
 #include "server/backup/replay/recovery_plan.h"
 #include "server/base/log.h"
@@ -18,6 +19,7 @@ constexpr absl::Duration kDryRunTick = absl::Seconds(1);
 // S3 charges for each listing.
 constexpr absl::Duration kUploaderDryRunInterval = absl::Minutes(1);
 constexpr absl::Duration kFollowerDryRunInterval = absl::Minutes(5);
+constexpr absl::Duration kFailedDryRunInterval = absl::Seconds(20);
 constexpr absl::Duration kDryRunPauseMin = absl::Milliseconds(200);
 constexpr absl::Duration kDryRunTimeout = absl::Minutes(2);
 // Regular dry runs take at most this part of the time.
@@ -30,6 +32,8 @@ struct Expectation {
   std::optional<Tail> tail;
   std::vector<Peer> peers;
   std::set<std::string> damaged;
+  bool opens_bases = false;  // which downloads megabytes
+  int plans_left = 4;        // each one does without the files that the last could not read
 };
 
 absl::Status CheckIsArchiveOf(const Peer& peer, const Catalog& catalog) {
@@ -75,10 +79,45 @@ absl::Status CheckIsChosen(const Catalog& catalog, const Timeline& own,
   }
   const replay::Timelines meant = replay::TimelinesMeant(replay::TimelinesNamed(catalog, ""), {});
   const Timeline* other = meant.front() == &own ? meant.back() : meant.front();
+  for (const Origin& origin : own.origins) {
+    if (origin.parent != other->id || (origin.IsBesideParent() && own.cause != Cause::kForced))
+      continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "several clusters have written to the archive. This one left timeline ", other->id.Name(),
+        " at revision ", origin.branch_revision, ", which goes on to ",
+        replay::PositionText(other->newest),
+        ". If this cluster replaces that one, run `etcddutl backup prune URL --timeline ",
+        own.id.Name(), " --accept-loss`"));
+  }
   return absl::FailedPreconditionError(
       absl::StrCat("several clusters have written to the archive; this one writes ", own.id.Name(),
-                   ". If you do not need the other, run `etcddutl backup prune URL --timeline ",
+                   ". If `backup list` shows nothing that you need in the other, run `etcddutl "
+                   "backup prune URL --timeline ",
                    other->id.Name(), "`"));
+}
+
+// The names of the plan's files that are empty, or of its first and last base if they do not open.
+absl::StatusOr<std::set<std::string>> UnusableFiles(objects::ObjectStore& store,
+                                                    const replay::RecoveryPlan& plan,
+                                                    bool opens_bases) {
+  std::set<std::string> names;
+  for (const Generation& generation : plan.timeline->generations) {
+    for (const File& log : generation.logs) {
+      if (log.stored_bytes == 0 && log.end.index > plan.window.first.index)
+        names.insert(log.Name());
+    }
+  }
+  for (const Chain& chain : plan.timeline->chains) {
+    if (&chain != plan.chain && chain.base.end != plan.window.first) continue;
+    const absl::Status read =
+        opens_bases ? OpenFile(store, chain.base, 0).status() : absl::OkStatus();
+    if (chain.base.stored_bytes == 0 || absl::IsDataLoss(read) || objects::IsInColdStorage(read)) {
+      names.insert(chain.base.Name());
+    } else if (!read.ok() && !absl::IsNotFound(read)) {
+      return read;
+    }
+  }
+  return names;
 }
 
 absl::Status Rehearse(objects::ObjectStore& store, const Expectation& expected, DryRun* result) {
@@ -98,7 +137,19 @@ absl::Status Rehearse(objects::ObjectStore& store, const Expectation& expected, 
   result->gap = plan.gap;
   result->left_behind = plan.left_behind;
   if (plan.has_lost_files) result->files_lost_before = plan.window.first.revision;
-  if (!plan.shortfall.empty()) return absl::DataLossError(plan.shortfall);
+  ETCDD_ASSIGN_OR_RETURN(std::set<std::string> unusable,
+                         UnusableFiles(store, plan, expected.opens_bases));
+  if (!unusable.empty()) {
+    const std::string remedy =
+        *unusable.begin() + " cannot be read. Put it back from a copy, or delete it";
+    Expectation without = expected;
+    without.damaged.merge(unusable);
+    without.peers.clear();
+    if (--without.plans_left == 0 || !Rehearse(store, without, result).ok())
+      return absl::DataLossError(remedy);
+    if (!result->gap.empty()) absl::StrAppend(&result->gap, "; ", remedy);
+    return absl::OkStatus();
+  }
   ETCDD_RETURN_IF_ERROR(CheckIsChosen(catalog, *own, expected));
   const Generation& generation = own->GenerationOf(plan.chain->base);
   if (plan.chain->end.index > plan.chain->base.end.index) {
@@ -128,7 +179,7 @@ void RecoveryCheck::Tick() {
   timer_ = context_.loop->PostAfter(kDryRunTick, [this] { Tick(); });
   if (is_running_ && context_.now() - begun_at_ > kDryRunTimeout) {
     last_.window.reset();
-    last_.failure = "the store does not answer";
+    last_.failure = "the backup repository does not answer";
   }
   BeginIfDue();
 }
@@ -148,20 +199,20 @@ std::string RecoveryCheck::Circumstances() const {
 
 void RecoveryCheck::BeginIfDue() {
   const absl::Duration since = context_.now() - begun_at_;
-  if (is_running_ || since < std::max(kDryRunPauseMin, 2 * took_)) return;
+  if (is_running_ || since < took_ + kDryRunPauseMin) return;
   absl::Duration interval =
       wal_archiver_.ships() ? kUploaderDryRunInterval : kFollowerDryRunInterval;
-  if (!last_.failure.empty()) interval = absl::ZeroDuration();
+  if (!last_.failure.empty()) interval = kFailedDryRunInterval;
   interval = std::max({interval, context_.options.chores_interval, kDryRunTimePart * took_});
   std::string circumstances = Circumstances();
-  const bool is_due =
-      std::exchange(is_wanted_, false) || circumstances != circumstances_ || since >= interval;
-  if (!is_due || circumstances.empty()) return;
+  const bool has_cause = std::exchange(is_wanted_, false) || circumstances != circumstances_;
+  if ((!has_cause && since < interval) || circumstances.empty()) return;
   circumstances_ = std::move(circumstances);
   is_running_ = true;
   begun_at_ = context_.now();
   Expectation expected{
       context_.options, context_.clock->Wall(), wal_archiver_.tail(), context_.peers(), {}};
+  expected.opens_bases = has_cause || !last_.failure.empty() || !last_.gap.empty();
   if (wal_archiver_.ships()) expected.damaged = scheduler_.DamagedFiles();
   context_.Run(
       context_.checks, lifetime_,
@@ -178,7 +229,7 @@ void RecoveryCheck::BeginIfDue() {
 
 void RecoveryCheck::OnResult(DryRun result) {
   is_running_ = false;
-  took_ = result.window.has_value() ? context_.now() - begun_at_ : absl::ZeroDuration();
+  took_ = context_.now() - begun_at_;
   if (wal_archiver_.ships() && result.files_lost_before.has_value() &&
       std::exchange(reported_loss_, result.files_lost_before) != result.files_lost_before) {
     ++losses_;

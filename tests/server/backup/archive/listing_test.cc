@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "server/backup/archive/expiry.h"
 #include "server/backup/archive/shipping/merger.h"
 #include "server/backup/replay/recovery_plan.h"
 #include "tests/server/backup/archive/history.h"
@@ -95,9 +96,14 @@ TEST(AYear, OfHeartbeatsIsListedInAFewPages) {
   YearStore store(kMinutesInAYear,
                   [](uint64_t i) { return FileAt(FileKind::kHeartbeat, 7, 60 * i); });
   ASSERT_TRUE(store.Put(FileAt(FileKind::kLog, 7, 0).Name(), "log").ok());
+  Chain kept;
+  kept.base = FileAt(FileKind::kBase, 7, 30 * kMinutesInAYear);
+  ASSERT_TRUE(store.Put(kept.base.Name(), "base").ok());
+  ASSERT_TRUE(WriteRetentionMark(store, Timeline(), kept).ok());
   const Timeline timeline = ReadCatalog(store).value().timelines.at(0);
   EXPECT_EQ(timeline.last_seen, Second(60 * kMinutesInAYear));
   EXPECT_EQ(timeline.generations.at(0).logs.size(), 1u);
+  EXPECT_EQ(timeline.given_up_before, 7u);
   EXPECT_LT(timeline.files, 1000u);
   EXPECT_LT(store.pages, 60u);
 }

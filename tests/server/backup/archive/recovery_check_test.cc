@@ -63,6 +63,31 @@ TEST_F(Recovery, PruningAndALongerRetentionAreNoGapButDeletedFilesAre) {
   EXPECT_EQ(a_.status().dry_run.gap, "");
 }
 
+TEST_F(Recovery, ABaseThatDoesNotOpenAndAnEmptyLogFileAreFoundAtOnce) {
+  Start();
+  Write(3, 1);
+  for (const File& file : {Only().chains.at(0).base, Only().generations[0].logs.rbegin()[1]}) {
+    const std::string bytes = bucket_.Objects().at(file.Name());
+    bucket_.Set(file.Name(), file.kind == FileKind::kBase ? "rot" : "");
+    EXPECT_THAT(Ask(b_).failure, HasSubstr(file.Name()));
+    bucket_.Set(file.Name(), bytes);
+    EXPECT_EQ(Ask(b_).failure, "");
+  }
+}
+
+TEST_F(Recovery, AMovedAndForcedMemberCanTakeThePlaceOfItsParent) {
+  Start();
+  a_.archiver.reset();
+  Options forced;
+  forced.forced_new_cluster = b_.is_leader = true;
+  b_.fingerprint = 2;
+  b_.Start(forced);
+  WriteOn(b_, 3, 1);
+  EXPECT_THAT(Ask(b_).failure, HasSubstr("--accept-loss"));
+  AcceptLossOfB();
+  EXPECT_EQ(Ask(b_).failure, "");
+}
+
 TEST_F(Recovery, TheLongestRetentionCountsAlsoWhileItsMemberIsDown) {
   a_.peers = {{"b", absl::Seconds(1000), ""}};
   a_.Start(Short());
@@ -118,7 +143,7 @@ TEST_F(Recovery, AnOldSiteThatReturnsKeepsItsOwnBackupsAndBothSitesReportIt) {
   WriteOn(b_, 20, 1);
   EXPECT_EQ(TimelineNamed(CatalogOf(bucket_), old.Name()).files, files);
   EXPECT_EQ(Ask(b_).other_cluster, "");
-  EXPECT_THAT(Ask(b_).failure, HasSubstr("--timeline " + old.Name()));
+  EXPECT_THAT(Ask(b_).failure, HasSubstr(b_.status().timeline + " --accept-loss"));
   AcceptLossOfB();
   EXPECT_EQ(Ask(b_).failure, "");
 }

@@ -10,6 +10,7 @@ COPY docker/root.sh /
 RUN /root.sh /image
 COPY docker/ready.sh /image/usr/local/bin/etcdd-ready
 COPY docker/start.sh /image/usr/local/bin/etcdd-start
+COPY docker/compose-member.sh /image/usr/local/bin/etcdd-compose-member
 
 FROM scratch AS runtime
 COPY --from=system /image /

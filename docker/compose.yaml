@@ -8,7 +8,9 @@ x-member: &member
     args:
       BASE_IMAGE: ${BASE_IMAGE:-debian:bookworm-slim}
       JOBS: ${JOBS:-}
-  command: [etcd]
+  # compose-member.sh: gives a new cluster a peer secret, and turns its peer URLs into https://.
+  # The images of 1.0.0 and older lack it.
+  command: [sh, -c, 'exec $$(command -v etcdd-compose-member || echo etcd)']
   # The owner of /var/lib/etcd in the image, and so of a new volume there.
   user: "2379:2379"
   restart: unless-stopped
@@ -48,7 +50,7 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcdd1.peers:2380
       ETCD_ADVERTISE_CLIENT_URLS: http://127.0.0.1:${ETCDD_PORT1:-2379}
     ports: ["127.0.0.1:${ETCDD_PORT1:-2379}:2379"]
-    volumes: ["data1:/var/lib/etcd", "backups:/var/backups/etcd"]
+    volumes: ["data1:/var/lib/etcd", "backups:/var/backups/etcd", "secret:/var/lib/etcd-peers"]
     networks:
       clients:
       peers: {aliases: [etcdd1.peers]}
@@ -62,7 +64,7 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcdd2.peers:2380
       ETCD_ADVERTISE_CLIENT_URLS: http://127.0.0.1:${ETCDD_PORT2:-22379}
     ports: ["127.0.0.1:${ETCDD_PORT2:-22379}:2379"]
-    volumes: ["data2:/var/lib/etcd", "backups:/var/backups/etcd"]
+    volumes: ["data2:/var/lib/etcd", "backups:/var/backups/etcd", "secret:/var/lib/etcd-peers"]
     networks:
       clients:
       peers: {aliases: [etcdd2.peers]}
@@ -76,7 +78,7 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcdd3.peers:2380
       ETCD_ADVERTISE_CLIENT_URLS: http://127.0.0.1:${ETCDD_PORT3:-32379}
     ports: ["127.0.0.1:${ETCDD_PORT3:-32379}:2379"]
-    volumes: ["data3:/var/lib/etcd", "backups:/var/backups/etcd"]
+    volumes: ["data3:/var/lib/etcd", "backups:/var/backups/etcd", "secret:/var/lib/etcd-peers"]
     networks:
       clients:
       peers: {aliases: [etcdd3.peers]}
@@ -93,3 +95,4 @@ volumes:
   data2:
   data3:
   backups:
+  secret:

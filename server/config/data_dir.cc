@@ -120,7 +120,7 @@ absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataD
   for (const std::string& name : names) {
     if (name == "member" || name == "proxy" || name == kKeptMemberName) continue;
     if (name == kBackupScratchName || name == kRemovedMemberName) continue;
-    if (name.starts_with(kReplacedMemberPrefix)) continue;
+    if (name == "fixtures" || name.starts_with(kReplacedMemberPrefix)) continue;
     findings.unknown_names.push_back(name);
   }
   const bool member = absl::c_linear_search(names, "member");

@@ -1,8 +1,10 @@
 """The cluster of docker/compose.yaml, beside whatever else runs on the machine: a project, an
 image, volumes and ports of its own, all gone after stop()."""
 
+import json
 import os
 import subprocess
+import tempfile
 import uuid
 
 import image
@@ -67,6 +69,13 @@ class Compose:
 
     def up(self, **variables):
         self.compose("up", "--detach", "--no-build", **variables)
+
+    def up_with(self, settings):
+        """Starts the cluster with an override file that gives each service these settings."""
+        with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
+            json.dump({"services": {f"etcdd{n + 1}": settings for n in range(_SIZE)}}, file)
+            file.flush()
+            self.compose("--file", file.name, "up", "--detach", "--no-build")
 
     def halt(self):
         """Stops the containers in order, as SIGTERM does."""

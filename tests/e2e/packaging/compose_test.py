@@ -2,14 +2,12 @@
 """The image and the compose file: a cluster in containers whose members are killed, cut off the
 network and returned. Nothing acknowledged is lost, and no linearizable read is stale."""
 
-import json
 import os
 import re
 import shlex
 import shutil
 import subprocess
 import sys
-import tempfile
 import threading
 
 import grpc
@@ -61,11 +59,7 @@ class ComposeTest(case.ClusterTest):
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.build()
         # The volumes are those of a cluster that was founded without `auto`.
-        old = {"environment": {"ETCD_INITIAL_CLUSTER_STATE": "new"}}
-        with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
-            json.dump({"services": {f"etcdd{number}": old for number in (1, 2, 3)}}, file)
-            file.flush()
-            cls.cluster.compose("--file", file.name, "up", "--detach", "--no-build")
+        cls.cluster.up_with({"environment": {"ETCD_INITIAL_CLUSTER_STATE": "new"}})
         test = cls()
         try:
             test.setUp()
@@ -155,6 +149,47 @@ class ComposeTest(case.ClusterTest):
         # The advertised URLs are those that a client on this machine reaches.
         health = etcdctl("endpoint", "health", "--cluster")
         self.assertEqual((health.stdout + health.stderr).count("is healthy"), 3, health)
+
+    # --- peer TLS
+
+    def peer_urls(self, client):
+        request = case.api.message("MemberListRequest")(linearizable=True)
+        listed = self.until("the members", lambda: client.MemberList(request, timeout=10)).members
+        return sorted(url for one in listed for url in one.peerURLs)
+
+    def test_a_new_cluster_keeps_peer_tls_when_its_secret_is_lost(self):
+        def secret():
+            return image.run("docker", "exec", self.members[0].container, "cat",
+                             "/var/lib/etcd-peers/peer.secret")
+        before = secret()
+        self.cluster.compose("down")
+        image.run("docker", "volume", "rm", f"{self.cluster.project}_secret")
+        self.cluster.up()
+        self.all_serve()
+        self.assertNotEqual(secret(), before)
+        self.assertEqual(self.peer_urls(self.clients[self.members[0]]),
+                         [f"https://{m.peer_name}:2380" for m in self.members])
+        self.assertEqual(self.members[0].execute(
+            "sh", "-c", "timeout 30 openssl s_client -quiet -connect etcdd2.peers:2380 2>&1"
+            " | grep -q 'certificate required'"), 0)
+
+    def test_volumes_without_a_secret_keep_their_peer_urls(self):
+        old = compose.Compose()
+        self.addCleanup(old.stop)
+        image.run("docker", "tag", self.cluster.project, old.project)
+        old.up_with({"command": ["etcd"]})
+        clients = [self.client(m, timeout_seconds=10) for m in old.members]
+        for client in clients:
+            self.until("a put", lambda client=client: client.put(b"old", b"v"))
+        old.compose("down")
+        # The member that starts first has lost its volume, so it must wait for the others.
+        image.run("docker", "volume", "rm", f"{old.project}_data1", f"{old.project}_secret")
+        old.compose("up", "--detach", "--no-build", "etcdd1")
+        self.until("it waits", lambda: "waits for the others" in old.logs())
+        old.up()
+        self.until("it has the data", lambda: clients[0].value(b"old") == b"v")
+        self.assertEqual(self.peer_urls(clients[0]),
+                         [f"http://{m.peer_name}:2380" for m in old.members])
 
     # --- faults
 

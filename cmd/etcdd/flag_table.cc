@@ -256,7 +256,7 @@ constexpr FlagRow kFlags[] = {
      "memory limit of this process in bytes, at least 128 MiB; 0: the cgroup limit, or 75% of the "
      "machine's memory"},
     {"force-new-cluster-bump-amount", T::kUint, "0", "", G::kOwn, S::kWorks,
-     "with --force-new-cluster, raise the revision by this amount and mark it compacted, so that "
+     "with --force-new-cluster, bump the revision by this amount and mark it compacted, so that "
      "watchers list again; with --standby the default is 1000000000"},
     {"leader-priority", T::kUint, "0", "", G::kOwn, S::kWorks,
      "leadership moves to the healthy voter with the highest priority; any voter can be elected"},

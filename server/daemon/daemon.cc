@@ -259,7 +259,8 @@ class Daemon {
     memory_.AddMetrics(server_, &metrics_);
     Maintenance* const maintenance = &server_->maintenance();
     auto_compactor_ = NewAutoCompactor(config_, server_, maintenance);
-    corruption_checker_ = NewCorruptionChecker(config_, server_, maintenance, host_.peer_client());
+    corruption_checker_ = NewCorruptionChecker(config_, server_, maintenance, &server_->members(),
+                                               host_.peer_client());
   }
 
   void AddVitals(v1::Vitals* vitals) const {

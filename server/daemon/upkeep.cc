@@ -1,16 +1,22 @@
 #include "server/daemon/upkeep.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "server/base/coding.h"
+#include "server/base/log.h"
+#include "server/member/cluster/members.h"
 #include "server/member/local_member.h"
 #include "server/member/requests/maintenance.h"
 
 namespace etcdd::server {
 namespace {
+
+// A check blames one member at most, so a corrupt standby could hide a corrupt voter.
+constexpr absl::Duration kCorruptStandbySkippedFor = absl::Hours(1);
 
 void RaiseCorrupt(LocalMember* server, Maintenance* maintenance, uint64_t member_id) {
   const std::vector<apply::Alarm> active = server->alarms().List(apply::kAlarmCorrupt);
@@ -49,7 +55,7 @@ std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMembe
 
 std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, LocalMember* server,
                                                         Maintenance* maintenance,
-                                                        PeerClient* peers) {
+                                                        const Members* members, PeerClient* peers) {
   CorruptionChecker::Parts parts;
   parts.strand = &server->strand();
   parts.clock = &server->clock();
@@ -57,10 +63,13 @@ std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, Lo
   parts.cluster_id = server->identity().cluster_id;
   parts.member_id = server->identity().member_id;
   parts.is_leader = [server] { return server->is_leader(); };
-  parts.others = [server] {
+  const auto skipped_until = std::make_shared<std::map<uint64_t, absl::Duration>>();
+  parts.others = [server, skipped_until] {
+    std::erase_if(*skipped_until,
+                  [server](const auto& one) { return one.second < server->clock().Monotonic(); });
     std::vector<membership::Member> others = server->cluster().members();
-    std::erase_if(others, [server](const membership::Member& member) {
-      return member.id == server->identity().member_id;
+    std::erase_if(others, [&](const membership::Member& member) {
+      return member.id == server->identity().member_id || skipped_until->contains(member.id);
     });
     return others;
   };
@@ -72,8 +81,14 @@ std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, Lo
   parts.linearizable_read = [server](absl::AnyInvocable<void(absl::Status)> done) {
     server->LinearizableRead(std::move(done));
   };
-  parts.raise_alarm = [server, maintenance](uint64_t member_id) {
-    RaiseCorrupt(server, maintenance, member_id);
+  parts.raise_alarm = [server, maintenance, members, skipped_until](uint64_t member_id) {
+    if (std::ranges::count(members->standbys(), member_id) == 0) {
+      return RaiseCorrupt(server, maintenance, member_id);
+    }
+    // The alarm would stop the voters' writes.
+    (*skipped_until)[member_id] = server->clock().Monotonic() + kCorruptStandbySkippedFor;
+    ETCDD_LOG(kError, "a standby holds other data than the leader; start it with an empty disk",
+              {{"member-id", base::LogId(member_id)}});
   };
   CorruptionCheckOptions options;
   options.interval = config.corrupt_check_interval;

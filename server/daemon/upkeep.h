@@ -16,12 +16,13 @@ namespace etcdd::server {
 
 class LocalMember;
 class Maintenance;
+class Members;
 
 // What the pointers lead to outlives the result.
 std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMember* server,
                                                 Maintenance* maintenance);
 std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, LocalMember* server,
                                                         Maintenance* maintenance,
-                                                        PeerClient* peers);
+                                                        const Members* members, PeerClient* peers);
 
 }  // namespace etcdd::server

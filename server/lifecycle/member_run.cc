@@ -12,6 +12,7 @@
 #include "server/config/data_dir.h"
 #include "server/lifecycle/repair/member_log.h"
 #include "server/member/cluster/members.h"
+#include "server/member/status/overview.h"
 #include "server/membership/cluster.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
@@ -30,6 +31,20 @@ constexpr absl::Duration kReplacementReportedFor = absl::Hours(1);
 // Learners do not count: an empty peer joins leftover data too.
 bool IsOnlyVoter(const membership::Cluster& cluster) {
   return cluster.Voters() == std::vector<uint64_t>{cluster.local_member_id()};
+}
+
+// The other listed members that are neither voters nor known as standbys.
+std::vector<membership::Member> PossibleThirdVoters(const Config& config,
+                                                    const EtcdServer& server) {
+  std::vector<membership::Member> listed = OtherMembers(config);
+  const std::vector<uint64_t> standbys = server.members().standbys();
+  for (const membership::Member& member : server.cluster().members()) {
+    if (member.is_learner && std::ranges::count(standbys, member.id) == 0) continue;
+    std::erase_if(listed, [&member](const membership::Member& one) {
+      return one.name == member.name || one.HasAnyOf(member.peer_urls);
+    });
+  }
+  return listed;
 }
 
 }  // namespace
@@ -53,8 +68,8 @@ void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
     RecordOwner();
     on_ready();
     if (config_.initial_cluster.size() > 1) WatchPeers();
-    if (history_.is_force_ignored) DisableForceLater();
     if (config_.standby) {
+      if (history_.is_force_ignored) DisableForceLater();
       if (rejoins_.has_value()) EndRejoin([] {});
       if (!server_->is_learner()) DialFormerVoters();
       return;
@@ -98,6 +113,11 @@ void MemberRun::Close() {
 
 void MemberRun::WarnOfLostWrites() const {
   if (config_.standby && (is_isolated() || action_ == StartAction::kForce)) {
+    for (const SurveyedPeer& peer : facts_.peers.value_or(Survey())) {
+      if (peer.error.empty()) continue;
+      ETCDD_LOG(kWarn, "failover: a member did not answer, and may still run",
+                {{"peer-urls", peer.urls}, {"error", peer.error}});
+    }
     ETCDD_LOG(kWarn,
               "failover: writes after last-revision are lost; keep the old site stopped, since it "
               "may have its own quorum",
@@ -243,13 +263,18 @@ void MemberRun::RecordOwner() {
 // Two voters survive no loss. So the only voter gets a second one only if a third can follow.
 void MemberRun::AskForVote(size_t next) {
   if (server_->stopped()) return;
-  const std::vector<membership::Member> others = OtherMembers(config_);
-  if (config_.IsAuto() && server_->cluster().Voters().size() == 1 && next < others.size()) {
+  const std::vector<membership::Member> thirds = PossibleThirdVoters(config_, *server_);
+  if (config_.IsAuto() && server_->cluster().Voters().size() == 1 && next < thirds.size()) {
+    // Until the first round of vitals, a member that runs may be a standby.
+    const bool knows_standbys = !server_->overview().last().summary().empty();
     return host_.peer_client()->Ask(
-        others[next].peer_urls, {"GET", kIdentityPath, {}, {}, {}}, config_.timeouts().Question(),
-        [this, next, name = others[next].name](const absl::StatusOr<PeerReply>& reply) {
-          if (reply.ok()) return AskForVote(next + 1);
-          AskForVoteLater(name + " does not answer, and a cluster of two voters survives no loss");
+        thirds[next].peer_urls, {"GET", kIdentityPath, {}, {}, {}}, config_.timeouts().Question(),
+        [this, next, thirds, knows_standbys](const absl::StatusOr<PeerReply>& reply) {
+          if (reply.ok() && (knows_standbys || reply->status != 200)) return AskForVote(SIZE_MAX);
+          if (reply.ok()) return AskForVoteLater("it checks which members are standbys");
+          if (next + 1 < thirds.size()) return AskForVote(next + 1);
+          AskForVoteLater(thirds.front().name +
+                          " does not answer, and a cluster of two voters survives no loss");
         });
   }
   const uint64_t id = server_->identity().member_id;

@@ -162,7 +162,7 @@ class MemberRun {
   absl::Status NoteDamage(absl::Status status);
   // Writes down that the member has served from these files.
   void RecordOwner();
-  // Asks once the listed members from `next` on have answered.
+  // Beside a single voter, it asks once a possible third one from `next` on has answered.
   void AskForVote(size_t next = 0);
   void AskForVoteLater(std::string reason);
   // Removes the note on the background strand, and runs `then` there.

@@ -56,8 +56,9 @@ void SurveyPeers(PeerClient& client, Survey earlier, Timeouts timeouts, bool ask
     const auto ask = [&](const char* path, std::function<void(const PeerReply&)> take) {
       ++round->unanswered;
       client.Ask(peer.urls, {"GET", path, {}, {}, {}}, timeouts.QuestionAtStart(),
-                 [round, take = std::move(take)](const absl::StatusOr<PeerReply>& reply) {
+                 [round, &peer, take = std::move(take)](const absl::StatusOr<PeerReply>& reply) {
                    if (reply.ok()) take(*reply);
+                   if (!reply.ok()) peer.error = std::string(reply.status().message());
                    if (--round->unanswered == 0) round->done(std::move(round->peers));
                  });
     };

@@ -22,6 +22,7 @@ struct SurveyedPeer {
   std::string name;  // in --initial-cluster; empty: only the WAL knows these URLs
   std::vector<std::string> urls;
   Kind kind = Kind::kSilent;
+  std::string error = {};  // of a question that got no answer
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;  // 0: it does not say
   std::vector<membership::Member> members = {};

@@ -29,12 +29,12 @@ bool ProvesQuorum(const repair::LogFacts& log, const Survey& peers) {
 
 // An error: the files show that --force-new-cluster is not meant for this start.
 absl::Status CheckForceIsMeant(const Config& config, const DirectoryState& dir) {
+  if (!config.standby) return absl::OkStatus();
   if (dir.has_no_force_mark) {
     return absl::FailedPreconditionError(
         absl::StrCat("the flag is left over from an earlier start. To force this member, delete ",
                      NoForceMarkPath(config), " and start it again"));
   }
-  if (!config.standby) return absl::OkStatus();
   const bool votes = dir.members.voters.contains(dir.members.member_id);
   const bool last_served_with_others = dir.owner.has_value() && !dir.owner->peer_urls.empty();
   // A voter that is alone and has not served so repeats an interrupted failover.

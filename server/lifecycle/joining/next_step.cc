@@ -224,6 +224,10 @@ Step Found(const Config& config, const View& view) {
                                 ". Correct --data-dir, or move that data away")};
   }
   if (config.standby) {
+    if (!view.archive.has_value()) return {kReadArchive};
+    if (!view.archive->ok() && !config.backup.restores_if_empty) {
+      return {kWait, ArchiveObjection(config, *view.archive)};
+    }
     return {.reason = "it is a standby, and waits for the voters of --initial-cluster",
             .consent = Consent::kWithoutIt};
   }

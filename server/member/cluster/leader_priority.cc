@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "server/base/condition.h"
 #include "server/base/log.h"
@@ -14,6 +15,7 @@ constexpr int kFitAfterTimeouts = 5;
 constexpr int kAskAfterTimeouts = 10;
 constexpr int kKeptForTimeouts = 300;
 constexpr uint32_t kWaitDoublingsMax = 8;
+constexpr absl::Duration kResignationCountsFor = absl::Hours(24);
 
 bool RulesOutLeading(const v1::Condition& condition) {
   using enum base::ConditionKind;
@@ -33,7 +35,8 @@ void LeaderPriority::OnTick() {
   }
   const absl::Duration now = parts_.clock->Monotonic();
   if (now - steady_since_ > kKeptForTimeouts * options_.election_timeout + 2 * Wait()) {
-    transfers_ = 0;
+    takeovers_.clear();
+    requests_ = 0;
   }
   if (options_.priority == 0 || !IsHealthy()) healthy_since_ = now;
   if (is_reading_ || !IsDue()) return;
@@ -62,17 +65,25 @@ void LeaderPriority::OnTransfer(uint64_t candidate, uint64_t term) {
   if (transfer_term_ != term - 1) kept_until_ = -absl::InfiniteDuration();
   transfer_term_ = term;
   if (PriorityOf(candidate) > PriorityOf(former->second)) {
-    ++transfers_;
-  } else {
-    kept_until_ = parts_.clock->Monotonic() + kKeptForTimeouts * options_.election_timeout;
+    ++takeovers_[candidate];
+    return;
   }
+  const absl::Duration now = parts_.clock->Monotonic();
+  uint32_t doublings = 0;
+  if (former->second == options_.member_id) {  // its disk may stall only under a leader's load
+    if (now - std::exchange(resigned_at_, now) > kResignationCountsFor) resignations_ = 0;
+    doublings = std::min(resignations_++, kWaitDoublingsMax);
+  }
+  kept_until_ = now + (kKeptForTimeouts << doublings) * options_.election_timeout;
 }
 
 void LeaderPriority::AddVitals(v1::Vitals* vitals) const {
   vitals->set_leader_priority(options_.priority);
   vitals->set_is_fit_to_lead(parts_.clock->Monotonic() - healthy_since_ >=
                              kFitAfterTimeouts * options_.election_timeout);
-  vitals->set_priority_transfers(transfers_);
+  for (const auto& [id, count] : takeovers_) {
+    vitals->set_priority_transfers(std::max(vitals->priority_transfers(), count));
+  }
 }
 
 uint64_t LeaderPriority::RankOf(uint64_t id) const {
@@ -119,8 +130,7 @@ bool LeaderPriority::HasBetterRival() const {
 
 // The leader's count matters if this member crashes whenever it leads, and so forgets its own.
 absl::Duration LeaderPriority::Wait() const {
-  const uint32_t transfers =
-      std::max({1U, transfers_, Find(leader_).vitals().priority_transfers()});
+  const uint32_t transfers = std::max({1U, requests_, Find(leader_).vitals().priority_transfers()});
   return (kAskAfterTimeouts << std::min(transfers - 1, kWaitDoublingsMax)) *
          options_.election_timeout;
 }
@@ -138,7 +148,7 @@ void LeaderPriority::Ask() {
             {{"leader-priority", options_.priority},
              {"current-leader-member-id", base::LogId(leader_)},
              {"current-leader-priority", PriorityOf(leader_)}});
-  ++transfers_;
+  ++requests_;
   steady_since_ = parts_.clock->Monotonic();
   parts_.member->TransferLeader(options_.member_id);
 }

@@ -6,9 +6,9 @@
 //
 // Three rules keep the leader steady:
 //   - A voter asks only after it has been healthy under one leader for a while.
-//   - That wait doubles with each transfer to a higher priority, until a leader has lasted.
+//   - That wait doubles with each of its takeovers, until a leader has lasted.
 //   - Any other transfer had a reason: an operator, a slow disk or a shutdown. The voters that see
-//     it leave the new leader alone for much longer.
+//     it leave the new leader alone for much longer, and the former leader longer each time.
 //
 // Confined to the loop.
 
@@ -69,8 +69,11 @@ class LeaderPriority {
   uint64_t leader_ = raft::kNoNode;
   absl::Duration healthy_since_ = parts_.clock->Monotonic();
   absl::Duration steady_since_ = healthy_since_;  // the last change of leader, or request for one
-  uint32_t transfers_ = 0;                        // to a higher priority, seen or asked for
-  uint64_t transfer_term_ = 0;                    // of the last transfer that it has seen
+  std::map<uint64_t, uint32_t> takeovers_;  // by member: its recent transfers from a lower priority
+  uint32_t requests_ = 0;                   // this member's recent ones
+  uint32_t resignations_ = 0;               // how often it has given the leadership away
+  absl::Duration resigned_at_ = -absl::InfiniteDuration();
+  uint64_t transfer_term_ = 0;                             // of the last transfer that it has seen
   absl::Duration kept_until_ = -absl::InfiniteDuration();  // for the leader of that term
   bool is_reading_ = false;
   bool is_stopping_ = false;

@@ -186,6 +186,8 @@ void Leadership::FinishMoves() {
 uint64_t Leadership::Successor(uint64_t failed) const {
   const raft::NodeStatus status = parts_.raft_status();
   uint64_t best = 0;
+  // A failing storage leaves one try, and the preferred site may share it.
+  const bool uses_priorities = !parts_.member->stopped() && StorageKeepsUp();
   std::tuple<bool, uint64_t, uint64_t, absl::Duration> best_rank;
   const absl::Duration lately = parts_.clock->Monotonic() - options_.election_timeout / 3;
   for (const raft::PeerStatus& peer : status.peers) {
@@ -193,7 +195,7 @@ uint64_t Leadership::Successor(uint64_t failed) const {
     if (peer.id == status.id || peer.learner || !since.has_value()) continue;
     const auto heard = heard_at_.find(peer.id);
     const std::tuple rank(heard != heard_at_.end() && heard->second >= lately,
-                          peer.id == failed ? 0 : parts_.rank(peer.id),
+                          uses_priorities && peer.id != failed ? parts_.rank(peer.id) : 0,
                           std::min(peer.match, status.hard_state.commit), -*since);
     if (best != 0 && rank <= best_rank) continue;
     best = peer.id;

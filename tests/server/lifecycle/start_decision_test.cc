@@ -183,9 +183,13 @@ TEST_F(StartDecisionTest, AStandbyFailsOverOnceAndOnlyWithAllItsData) {
   EXPECT_EQ(Next(), kIgnoreForce);
 }
 
-TEST_F(StartDecisionTest, AFlagThatIsKnownToBeLeftOverNeverForces) {
+TEST_F(StartDecisionTest, AFlagThatIsKnownToBeLeftOverNeverForcesAStandby) {
   config_.force_new_cluster = dir_.has_no_force_mark = true;
   facts_.waited = absl::Seconds(5);
+  dir_.members.voters = {2, 3};
+  dir_.owner.emplace().peer_urls = dir_.members.own_urls;
+  EXPECT_EQ(Next(), kForce);
+  config_.standby = true;
   EXPECT_EQ(Next(), kIgnoreForce);
 }
 

@@ -61,6 +61,16 @@ TEST_F(LeaderPriorityTest, ATransferIsKeptEvenIfItsVoteComesLate) {
   EXPECT_EQ(SecondsUntilItAsks(), 300);
 }
 
+TEST_F(LeaderPriorityTest, ALeaderThatKeepsResigningReturnsLaterEachTime) {
+  for (const int seconds : {300, 600, 1200}) {
+    Elect(kSelf);
+    EXPECT_EQ(SecondsUntilItAsks(), kNever);
+    priority_.OnTransfer(2, core_.term + 1);
+    Elect(2);
+    EXPECT_EQ(SecondsUntilItAsks(), seconds);
+  }
+}
+
 TEST_F(LeaderPriorityTest, AnElectionEndsAKeptTransfer) {
   priority_.OnTransfer(3, core_.term + 1);
   Elect(3);

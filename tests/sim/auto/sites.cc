@@ -16,8 +16,8 @@ constexpr int kSiteAccidents = 8;
 constexpr int kSiteVoters = 3;  // the first machines; the standbys follow
 constexpr int64_t kFailoverBump = 100'000;
 constexpr absl::Duration kSiteRecoveryMax = absl::Seconds(120);
-// A transfer is kept for 300 s, and each earlier one has doubled the wait.
-constexpr absl::Duration kPreferredLeaderMax = absl::Seconds(1000);
+// A transfer is kept for 300 s, and each earlier one may have doubled that.
+constexpr absl::Duration kPreferredLeaderMax = absl::Seconds(3000);
 
 class SiteAccidents {
  public:

@@ -13,11 +13,12 @@ namespace {
 
 constexpr uint64_t kPageBytes = 4096;
 // When appends have caught up, go on this many steps ahead of them instead of in their way.
-constexpr uint64_t kLeadSteps = 16;
-// Zeros double what the disk must take. For appends of this length that costs more than it saves.
-constexpr uint64_t kLongClaimBytes = 32 << 10;
-// The mean follows about so many claims.
-constexpr uint64_t kClaimsInMean = 32;
+constexpr uint64_t kLeadSteps = 2;
+// Zeros save a sync one journal commit, which writes 12 KiB or more on ext4 and takes one more
+// round trip to the disk. For syncs of this size, the zeros cost more than that.
+constexpr uint64_t kLongSyncBytes = 20 << 10;
+// The mean follows about so many syncs.
+constexpr uint64_t kSyncsInMean = 32;
 constexpr char kZeros[64 * 1024] = {};
 
 uint64_t RoundUpToPage(uint64_t offset) {
@@ -33,6 +34,7 @@ Prewriter::Prewriter(std::unique_ptr<base::File> file, base::Strand& strand,
       end_(end),
       file_(std::move(file)),
       claimed_(begin),
+      synced_(begin),
       next_(RoundUpToPage(begin)) {}
 
 void Prewriter::Start() {
@@ -47,24 +49,32 @@ void Prewriter::Start() {
 absl::Status Prewriter::Claim(uint64_t end) {
   absl::MutexLock lock(&mutex_);
   ETCDD_CHECK(!stopped_);
-  const uint64_t bytes = end - std::min(claimed_, end);
-  mean_claim_bytes_ = (mean_claim_bytes_ * (kClaimsInMean - 1) + bytes) / kClaimsInMean;
-  claimed_ += bytes;
+  claimed_ = std::max(claimed_, end);
   const auto clear = [this, end]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     return !step_ || end <= step_->begin;
   };
   mutex_.Await(absl::Condition(&clear));
-  if (resting_ && mean_claim_bytes_ < kLongClaimBytes &&
-      (next_ <= claimed_ || next_ - claimed_ < options_.ahead_bytes / 2)) {
+  if (resting_ && WantsStep()) {
     resting_ = false;
     strand_.Post([self = shared_from_this()] { self->Step(); });
   }
   return failed_;
 }
 
+void Prewriter::NoteSync() {
+  absl::MutexLock lock(&mutex_);
+  const uint64_t bytes = claimed_ - std::exchange(synced_, claimed_);
+  mean_sync_bytes_ = (mean_sync_bytes_ * (kSyncsInMean - 1) + bytes) / kSyncsInMean;
+}
+
 bool Prewriter::pays() {
   absl::MutexLock lock(&mutex_);
-  return mean_claim_bytes_ < kLongClaimBytes;
+  return mean_sync_bytes_ < kLongSyncBytes;
+}
+
+bool Prewriter::WantsStep() const {
+  return mean_sync_bytes_ < kLongSyncBytes &&
+         (next_ <= claimed_ || next_ - claimed_ < options_.ahead_bytes);
 }
 
 absl::Status Prewriter::Stop() {
@@ -81,7 +91,7 @@ std::optional<Prewriter::Range> Prewriter::BeginStep() {
   if (stopped_ || !failed_.ok()) return std::nullopt;
   if (claimed_ > next_) next_ = RoundUpToPage(claimed_ + kLeadSteps * options_.chunk_bytes);
   if (next_ >= end_) return std::nullopt;
-  if (next_ - claimed_ >= options_.ahead_bytes || mean_claim_bytes_ >= kLongClaimBytes) {
+  if (!WantsStep()) {
     resting_ = true;
     return std::nullopt;
   }

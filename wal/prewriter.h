@@ -6,7 +6,7 @@
 // file system convert an extent and commit its journal inside the sync that somebody waits for.
 // Space already written does not: such syncs take about half the time.
 //
-// The gain comes once a sync, and the cost with each byte. So it rests while appends are long.
+// The gain comes once a sync, and the cost with each byte. So it rests while syncs are large.
 //
 // The danger is to write zeros over an appended record. It is ruled out by ranges: the appender
 // claims bytes before it writes them, the prewriter picks its next step behind everything claimed
@@ -31,8 +31,8 @@ namespace etcdd::wal {
 struct PrewriteOptions {
   uint64_t chunk_bytes = 0;  // of one step; 0: do nothing
   absl::Duration pause;      // between steps, so that syncs of others get through
-  // How far to go ahead of what is claimed; it rests there until half of that is used up. So a log
-  // that is hardly written to has the disk to itself for its few syncs.
+  // How far to go ahead of what is claimed; from there it keeps the pace of the appends. This is
+  // the largest burst that a sync can queue behind.
   uint64_t ahead_bytes = UINT64_MAX;
 };
 
@@ -51,7 +51,9 @@ class Prewriter : public std::enable_shared_from_this<Prewriter> {
   // the file is unknown.
   absl::Status Claim(uint64_t end);
 
-  // Whether recent claims were short enough for zeros to pay.
+  // Everything claimed has been synced.
+  void NoteSync();
+  // Whether recent syncs were small enough for zeros to pay.
   bool pays();
 
   // No step is running or will run after it returns; closes the file. Returns as Claim. Idempotent.
@@ -63,6 +65,7 @@ class Prewriter : public std::enable_shared_from_this<Prewriter> {
     uint64_t end;
   };
 
+  bool WantsStep() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // One step; posts the next one.
   void Step();
   // Picks the next range and announces it in step_; nullopt when there is nothing to do (now).
@@ -80,8 +83,9 @@ class Prewriter : public std::enable_shared_from_this<Prewriter> {
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   bool resting_ ABSL_GUARDED_BY(mutex_) = false;  // Claim wakes it
   uint64_t claimed_ ABSL_GUARDED_BY(mutex_);  // only grows
+  uint64_t synced_ ABSL_GUARDED_BY(mutex_);   // claimed_ at the last sync
   uint64_t next_ ABSL_GUARDED_BY(mutex_);     // where the next step begins; only grows
-  uint64_t mean_claim_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t mean_sync_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   std::optional<Range> step_ ABSL_GUARDED_BY(mutex_);  // the one in flight
   absl::Status failed_ ABSL_GUARDED_BY(mutex_);
 };

@@ -20,6 +20,7 @@ namespace {
 // The next segment is pre-written only when the tail is filled to 1/kPrewriteNextPart, so that an
 // idle member does not write what it may never use.
 constexpr uint64_t kPrewriteNextPart = 4;
+constexpr uint64_t kPrewriteAheadBytes = 1 << 20;
 
 }  // namespace
 
@@ -57,7 +58,7 @@ absl::Status Wal::StartBackgroundWork() {
   const PrewriteOptions prewrite = {
       .chunk_bytes = options_.unsafe_no_fsync ? 0 : options_.prewrite_chunk_bytes,
       .pause = options_.prewrite_pause,
-      .ahead_bytes = options_.prewrite_ahead_bytes};
+      .ahead_bytes = kPrewriteAheadBytes};
   pipeline_ = std::make_unique<SegmentPipeline>(fs_, dir_, options_.background,
                                                 options_.segment_bytes, prewrite);
   pipeline_->Prepare();
@@ -156,6 +157,7 @@ absl::Status Wal::Sync() {
   ETCDD_RETURN_IF_ERROR(failed_);
   absl::Status status = SyncFile(*segments_.back().file);
   if (status.ok()) status = NoteSyncedEnd();
+  if (prewriter_ != nullptr) prewriter_->NoteSync();
   return status.ok() ? status : Poison(std::move(status));
 }
 

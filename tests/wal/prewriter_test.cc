@@ -78,7 +78,7 @@ TEST_F(PrewriterTest, FillsTheRestInStepsWithPausesAndSyncs) {
   EXPECT_EQ(*appender_->Size(), 16 * kPageBytes);
 }
 
-TEST_F(PrewriterTest, RestsWhenFarEnoughAheadAndGoesOnWhenHalfIsUsed) {
+TEST_F(PrewriterTest, RestsWhenFarEnoughAheadAndKeepsThePaceOfTheAppends) {
   auto file = fs_.Open(kPath, base::OpenMode::kReadWrite);
   ASSERT_TRUE(file.ok());
   const PrewriteOptions options{kPageBytes, absl::Milliseconds(2), 4 * kPageBytes};
@@ -88,15 +88,14 @@ TEST_F(PrewriterTest, RestsWhenFarEnoughAheadAndGoesOnWhenHalfIsUsed) {
   strand_.AdvanceBy(absl::Seconds(1));
   EXPECT_EQ(fs_.Count(FileOp::kWrite), 4u);
   EXPECT_EQ(strand_.timer_count(), 0u) << "at rest";
-  ASSERT_EQ(prewriter->Claim(2 * kPageBytes), absl::OkStatus());
-  strand_.AdvanceBy(absl::Seconds(1));
-  EXPECT_EQ(fs_.Count(FileOp::kWrite), 4u) << "half of the lead is left";
-  ASSERT_EQ(prewriter->Claim(2 * kPageBytes + 1), absl::OkStatus());
-  strand_.AdvanceBy(absl::Seconds(1));
-  EXPECT_EQ(fs_.Count(FileOp::kWrite), 7u) << "filled up again";
+  for (uint64_t pages = 1; pages <= 8; ++pages) {
+    ASSERT_EQ(prewriter->Claim(pages * kPageBytes), absl::OkStatus());
+    strand_.AdvanceBy(absl::Seconds(1));
+    EXPECT_EQ(fs_.Count(FileOp::kWrite), 4 + pages) << "no burst";
+  }
 }
 
-TEST_F(PrewriterTest, RestsWhileAppendsAreLong) {
+TEST_F(PrewriterTest, RestsWhileSyncsAreLarge) {
   auto file = fs_.Open(kPath, base::OpenMode::kReadWrite);
   ASSERT_TRUE(file.ok());
   const PrewriteOptions options{kPageBytes, absl::Milliseconds(2), 32 * kPageBytes};
@@ -104,7 +103,10 @@ TEST_F(PrewriterTest, RestsWhileAppendsAreLong) {
   uint64_t end = 0;
   const auto append = [&](int count, uint64_t bytes) {
     for (int i = 0; i < count; ++i) {
-      ASSERT_EQ(prewriter->Claim(end += bytes), absl::OkStatus());
+      for (int part = 0; part < 10; ++part) {
+        ASSERT_EQ(prewriter->Claim(end += bytes / 10), absl::OkStatus());
+      }
+      prewriter->NoteSync();
       strand_.AdvanceBy(absl::Milliseconds(2));
     }
   };
@@ -132,7 +134,7 @@ TEST_F(PrewriterTest, StaysBehindEverythingClaimed) {
   for (size_t i = before; i < writes.size(); ++i) {
     EXPECT_GE(writes[i].begin, 3 * kPageBytes + 1);
   }
-  EXPECT_GT(writes[before].begin, 8 * kPageBytes) << "overtaken, it keeps a distance";
+  EXPECT_GT(writes[before].begin, 4 * kPageBytes) << "overtaken, it keeps a distance";
 }
 
 TEST_F(PrewriterTest, StopEndsItForGood) {

@@ -17,7 +17,6 @@ The client "go" is etcd's (etcd37/put). It spreads over all members, and only pu
 "ours" is etcdd-bench, and asks the leader. GO_BENCH and BENCH name programs that are built already.
 """
 
-import argparse
 import contextlib
 import functools
 import json
@@ -163,20 +162,11 @@ def _print_row(name, client, options):
               f"| {median.faults:,.2f} | {median.client_us:,.1f} |", flush=True)
 
 
-def _some_of(known):
-    def parse(text):
-        if not set(text.split(",")) <= set(known):
-            raise argparse.ArgumentTypeError("choose from " + ", ".join(known))
-        return text.split(",")
-
-    return parse
-
-
 def main():
     parser = tls_cluster.new_parser(__doc__)
-    parser.add_argument("--rows", type=_some_of(_ROWS), default=_USUAL_ROWS,
+    parser.add_argument("--rows", type=tls_cluster.some_of(_ROWS), default=_USUAL_ROWS,
                         help="with commas [all but the puts of 256 and 100k]")
-    parser.add_argument("--clients", type=_some_of(_CLIENTS), default=["go"],
+    parser.add_argument("--clients", type=tls_cluster.some_of(_CLIENTS), default=["go"],
                         help="of the puts: go, ours, or both with a comma [go]")
     parser.add_argument("--seconds", type=tls_cluster.seconds, default=3,
                         help="of a round [%(default)s]")

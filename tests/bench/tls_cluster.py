@@ -14,7 +14,7 @@ import sys
 import tempfile
 import time
 import urllib.request
-from typing import Callable, NamedTuple
+from typing import Callable, Collection, NamedTuple
 
 import grpc
 
@@ -59,6 +59,15 @@ def seconds(text: str) -> float:
     if not 0.1 <= float(text) <= 86400:
         raise argparse.ArgumentTypeError(f"{text} is not from 0.1 to 86400")
     return float(text)
+
+
+def some_of(known: Collection[str]) -> Callable[[str], list]:
+    def parse(text: str) -> list:
+        if not set(text.split(",")) <= set(known):
+            raise argparse.ArgumentTypeError("choose from " + ", ".join(known))
+        return text.split(",")
+
+    return parse
 
 
 def fill(text: str, **values: object) -> str:

@@ -143,12 +143,19 @@ class WritableFile final : public rocksdb::FSWritableFile {
   IOStatus Flush(const IOOptions&, IODebugContext*) override { return IOStatus::OK(); }
   IOStatus Sync(const IOOptions&, IODebugContext*) override { return file_.SyncData(); }
   IOStatus Fsync(const IOOptions&, IODebugContext*) override { return file_.SyncAll(); }
-  // Only begins to write; the sync reports what fails.
+  // Waits for the earlier ranges, and begins to write this one. So the WAL queues behind one range
+  // at most, also when the disk is slower than the writer.
   IOStatus RangeSync(uint64_t offset, uint64_t size, const IOOptions&, IODebugContext*) override {
     if (!base::MayCall(SYS_sync_file_range)) return IOStatus::OK();
-    sync_file_range(file_.fd(), static_cast<off_t>(offset), static_cast<off_t>(size),
-                    SYNC_FILE_RANGE_WRITE);
-    return IOStatus::OK();
+    const int result = Retry([&] {
+      return sync_file_range(file_.fd(), 0, static_cast<off_t>(offset + size),
+                             SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+    });
+    const bool is_unsupported = errno == ENOSYS || errno == EPERM || errno == EACCES ||
+                                errno == EINVAL || errno == EOPNOTSUPP;
+    // The kernel reports a write error only once, so the later sync would succeed.
+    return result < 0 && !is_unsupported ? file_.Outcome(result, "sync_file_range")
+                                         : IOStatus::OK();
   }
   IOStatus Close(const IOOptions&, IODebugContext*) override {
     hold_.reset();

@@ -37,9 +37,10 @@ Prewriter::Prewriter(std::unique_ptr<base::File> file, base::Strand& strand,
       synced_(begin),
       next_(RoundUpToPage(begin)) {}
 
-void Prewriter::Start() {
+void Prewriter::Start(bool pays) {
   {
     absl::MutexLock lock(&mutex_);
+    if (!pays) mean_sync_bytes_ = 2 * kLongSyncBytes;
     if (started_ || stopped_ || options_.chunk_bytes == 0) return;
     started_ = true;
   }

@@ -44,7 +44,8 @@ class Prewriter : public std::enable_shared_from_this<Prewriter> {
             uint64_t begin, uint64_t end);
 
   // Begins with the first step on the strand; no effect when begun before.
-  void Start();
+  // `pays`: what pays() of the previous segment said.
+  void Start(bool pays = true);
 
   // Takes everything before `end` for the appender: no zeros will be written there any more. Waits
   // for a step in flight that overlaps. Returns the failure of an earlier step: then the content of

@@ -192,6 +192,7 @@ absl::Status Wal::SaveSnapshot(const SnapshotRecord& record) {
 absl::Status Wal::Cut() {
   ETCDD_CHECK(encoder_->bytes() == 0);
   if (prewriter_ != nullptr) ETCDD_RETURN_IF_ERROR(prewriter_->Stop());
+  const bool zeros_pay = prewriter_ == nullptr || prewriter_->pays();
   prewriter_.reset();
   // Without its unused space the old segment ends where its data ends.
   ETCDD_RETURN_IF_ERROR(segments_.back().file->Truncate(position_));
@@ -220,7 +221,7 @@ absl::Status Wal::Cut() {
   segments_.push_back(std::move(segment));
   position_ = header_bytes;
   prewriter_ = std::move(next.prewriter);
-  if (prewriter_ != nullptr) prewriter_->Start();
+  if (prewriter_ != nullptr) prewriter_->Start(zeros_pay);
   pipeline_->Prepare();
   return NoteSyncedEnd();
 }

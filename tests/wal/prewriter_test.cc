@@ -121,6 +121,12 @@ TEST_F(PrewriterTest, RestsWhileSyncsAreLarge) {
   EXPECT_GT(fs_.Count(FileOp::kWrite), before);
 }
 
+TEST_F(PrewriterTest, WritesNothingAfterASegmentWithLargeSyncs) {
+  Make(0)->Start(/*pays=*/false);
+  strand_.AdvanceBy(absl::Seconds(1));
+  EXPECT_EQ(fs_.Count(FileOp::kWrite), 0u);
+}
+
 TEST_F(PrewriterTest, StaysBehindEverythingClaimed) {
   fs_.EnableTrace();
   auto prewriter = Make(0, kPageBytes / 2);

@@ -14,6 +14,7 @@ etcdd_library(
     disk/held_paths.cc
     disk/posix_file_system.cc
     disk/volume.cc
+    disk/write_pacer.cc
     file_system.cc
     log.cc
     log/journal.cc
@@ -50,6 +51,7 @@ etcdd_library(
     disk/files.h
     disk/held_paths.h
     disk/volume.h
+    disk/write_pacer.h
     failpoint.h
     file_system.h
     lifetime.h

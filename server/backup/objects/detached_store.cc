@@ -11,8 +11,8 @@
 namespace etcdd::objects {
 namespace {
 
-// A writer gathers so much for one call.
-constexpr size_t kGatheredBytesMax = size_t{1} << 20;
+// A writer gathers so much for one call. More would reach a local disk as a burst.
+constexpr size_t kGatheredBytesMax = size_t{256} << 10;
 // A cancelled call that does not hang ends within this time, and so before the process does.
 constexpr absl::Duration kCancelGrace = absl::Milliseconds(200);
 

@@ -11,6 +11,7 @@
 #include "server/backup/replay/cancellable_backend.h"
 #include "server/backup/replay/time_target.h"
 #include "server/base/check.h"
+#include "server/base/disk/write_pacer.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::replay {
@@ -47,8 +48,12 @@ class ChainReplay {
 
   absl::Status Load() {
     const archive::File& base = chain_.base;
-    ETCDD_ASSIGN_OR_RETURN(auto backend, LoadBase(place_, base, options_.backend_dir,
-                                                  [this](uint64_t done) { return Tell(done); }));
+    uint64_t paced = 0;
+    const auto progress = [&](uint64_t done) {
+      if (done > paced) pacer_.Wait(done - std::exchange(paced, done));
+      return Tell(done);
+    };
+    ETCDD_ASSIGN_OR_RETURN(auto backend, LoadBase(place_, base, options_.backend_dir, progress));
     auto state = Replayer::Open(place_, std::move(backend), base);
     if (absl::IsDataLoss(state.status())) {
       return archive::Damaged(base, std::string(state.status().message()));
@@ -128,6 +133,7 @@ class ChainReplay {
   // True: the next entries are wanted, too.
   absl::StatusOr<bool> ApplyWanted(const std::vector<ArchivedEntry>& entries) {
     for (const ArchivedEntry& next : entries) {
+      pacer_.Wait(next.entry.data.size());
       if (target_.kind == RecoveryTarget::Kind::kTime) {
         ETCDD_ASSIGN_OR_RETURN(const TimeTarget::Step step, time_.StepFor(next, result_.end));
         if (step == TimeTarget::Step::kStop) return false;
@@ -174,6 +180,7 @@ class ChainReplay {
   uint64_t last_index_ = 0;
   std::optional<std::pair<archive::File, archive::StateHash>> recorded_;
   Rebuilt result_;
+  base::WritePacer pacer_;
 };
 
 }  // namespace

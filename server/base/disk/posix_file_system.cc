@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <optional>
 #include <system_error>
 #include <utility>
 
@@ -18,6 +19,7 @@
 #include "server/base/disk/error_number.h"
 #include "server/base/disk/held_paths.h"
 #include "server/base/disk/volume.h"
+#include "server/base/disk/write_pacer.h"
 #include "server/base/file_system.h"
 #include "server/base/seccomp.h"
 #include "server/base/status_macros.h"
@@ -29,6 +31,7 @@ namespace {
 constexpr size_t kPiecesPerCallMax = 1024;
 // The kernel caches a file in pieces of up to this size, and drops only whole ones.
 constexpr uint64_t kCachedPieceBytes = 2 << 20;
+constexpr uint64_t kWritebackStepBytes = 256 << 10;
 
 absl::Status SystemError(int error, const char* act, const std::string& path) {
   absl::StatusCode code = absl::StatusCode::kInternal;
@@ -60,8 +63,8 @@ absl::Status StatusOf(int result, const char* act, const std::string& path) {
 
 class PosixFile final : public File {
  public:
-  PosixFile(Descriptor fd, std::string path, std::shared_ptr<HeldPaths> held)
-      : fd_(std::move(fd)), path_(std::move(path)), held_(std::move(held)) {}
+  PosixFile(Descriptor fd, std::string path, std::shared_ptr<HeldPaths> held, bool is_new)
+      : fd_(std::move(fd)), path_(std::move(path)), held_(std::move(held)), is_new_(is_new) {}
 
   absl::Status ReadAt(uint64_t offset, size_t size, std::string* out) override {
     out->resize(size);
@@ -87,6 +90,7 @@ class PosixFile final : public File {
 
   absl::Status WriteAt(uint64_t offset, absl::Span<const std::string_view> pieces) override {
     iovec batch[kPiecesPerCallMax];
+    const uint64_t begin = offset;
     size_t next = 0;
     while (next < pieces.size()) {
       size_t count = 0;
@@ -98,11 +102,16 @@ class PosixFile final : public File {
       ETCDD_RETURN_IF_ERROR(WriteBatch(batch, count, &offset));
     }
     written_end_ = offset;
+    unsynced_bytes_ += offset - begin;
+    if (is_new_ && !reserved_) StartWriteback();
     return absl::OkStatus();
   }
   using File::WriteAt;
 
   absl::Status Sync() override {
+    std::optional<WalSyncTimer> timer;
+    if (reserved_) timer.emplace(unsynced_bytes_);
+    unsynced_bytes_ = 0;
     if (Retry([&] { return fdatasync(fd_.get()); }) != 0) {
       return SystemError(errno, "fdatasync", path_);
     }
@@ -152,6 +161,17 @@ class PosixFile final : public File {
   }
 
  private:
+  // A large file goes to the disk as it grows. Otherwise its sync would queue megabytes at once,
+  // and the WAL's next sync would wait for them.
+  void StartWriteback() {
+    const uint64_t end = written_end_ / kWritebackStepBytes * kWritebackStepBytes;
+    if (end <= writeback_end_ || !MayCall(SYS_sync_file_range)) return;
+    // Without a WAIT flag, it leaves write errors for Sync to report.
+    sync_file_range(fd_.get(), static_cast<off_t>(writeback_end_),
+                    static_cast<off_t>(end - writeback_end_), SYNC_FILE_RANGE_WRITE);
+    writeback_end_ = end;
+  }
+
   // A reserved file is a log: it is written once and seldom read. Its pages would push useful ones
   // out of the cache, and the next write is cheaper on pages that were just in use.
   void UncacheSynced() {
@@ -190,10 +210,13 @@ class PosixFile final : public File {
   const Descriptor fd_;
   const std::string path_;
   const std::shared_ptr<HeldPaths> held_;
+  const bool is_new_;
   std::shared_ptr<void> hold_;
   bool reserved_ = false;
   uint64_t written_end_ = 0;  // of the last write
   uint64_t cached_from_ = 0;
+  uint64_t writeback_end_ = 0;
+  uint64_t unsynced_bytes_ = 0;
 };
 
 class PosixFileSystem final : public FileSystem, public Volumes {
@@ -206,7 +229,7 @@ class PosixFileSystem final : public FileSystem, public Volumes {
     if (mode == OpenMode::kTruncate) flags |= O_CREAT | O_TRUNC;
     const int fd = held_->Open(path, flags);
     ETCDD_RETURN_IF_ERROR(StatusOf(fd, "open", path));
-    return std::make_unique<PosixFile>(Descriptor(fd), path, held_);
+    return std::make_unique<PosixFile>(Descriptor(fd), path, held_, mode == OpenMode::kTruncate);
   }
 
   absl::Status Rename(const std::string& from, const std::string& to) override {

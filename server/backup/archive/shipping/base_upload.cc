@@ -1,9 +1,11 @@
 #include "server/backup/archive/shipping/base_upload.h"
 
+#include <string_view>
 #include <utility>
 
 #include "server/backup/archive/header.h"
 #include "server/backup/archive/zstd_stream.h"
+#include "server/base/disk/write_pacer.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::archive {
@@ -11,6 +13,28 @@ namespace {
 
 // The store's own retries take less.
 constexpr absl::Duration kBaseStepTimeout = absl::Minutes(5);
+
+// For a directory, which may be on the WAL's disk.
+class PacedWriter final : public objects::ObjectWriter {
+ public:
+  explicit PacedWriter(std::unique_ptr<objects::ObjectWriter> writer)
+      : writer_(std::move(writer)) {}
+
+  absl::Status Append(std::string_view bytes) override {
+    while (!bytes.empty()) {
+      const std::string_view step = bytes.substr(0, base::WritePacer::kStepBytes);
+      ETCDD_RETURN_IF_ERROR(writer_->Append(step));
+      pacer_.Wait(step.size());
+      bytes.remove_prefix(step.size());
+    }
+    return absl::OkStatus();
+  }
+  absl::Status Commit() override { return writer_->Commit(); }
+
+ private:
+  const std::unique_ptr<objects::ObjectWriter> writer_;
+  base::WritePacer pacer_;
+};
 
 }  // namespace
 
@@ -83,6 +107,9 @@ void BaseUpload::StorePiece(Piece piece) {
        piece = std::move(piece)]() -> absl::Status {
         if (*writer == nullptr) {
           ETCDD_ASSIGN_OR_RETURN(*writer, store->NewWriter(name));
+          if (store->Description().starts_with("file://")) {
+            *writer = std::make_unique<PacedWriter>(std::move(*writer));
+          }
         }
         ETCDD_RETURN_IF_ERROR((*writer)->Append(piece.bytes));
         return piece.is_last ? (*writer)->Commit() : absl::OkStatus();

@@ -1,0 +1,81 @@
+#include "server/base/disk/write_pacer.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/synchronization/mutex.h"
+#include "absl/time/clock.h"
+#include "server/base/clock.h"
+
+namespace etcdd::base {
+namespace {
+
+constexpr absl::Duration kWalIdleAfter = absl::Seconds(2);
+constexpr absl::Duration kSyncJitter = absl::Milliseconds(2);
+constexpr int kSyncsInUsualTime = 64;
+// The rate settles where the WAL stalls for the ratio of these two: 0.5 % of the time.
+constexpr absl::Duration kRateHalvingStall = absl::Milliseconds(20);
+constexpr absl::Duration kRateDoublingTime = absl::Seconds(4);
+
+struct ProcessWal {
+  const std::unique_ptr<Clock> clock = NewSystemClock();
+  absl::Mutex mutex;
+  WalSyncs syncs ABSL_GUARDED_BY(mutex);
+};
+
+ProcessWal& TheProcessWal() {
+  static auto* const wal = new ProcessWal;
+  return *wal;
+}
+
+WalSyncs ProcessWalSyncs() {
+  ProcessWal& wal = TheProcessWal();
+  const absl::MutexLock lock(&wal.mutex);
+  return wal.syncs;
+}
+
+}  // namespace
+
+void WalSyncs::Add(absl::Duration begin, absl::Duration end, uint64_t synced_bytes) {
+  const absl::Duration took = end - begin;
+  const absl::Duration normal = std::min(took, 2 * usual + kSyncJitter);
+  stalled += took - normal;
+  usual += (normal - usual) / kSyncsInUsualTime;
+  bytes += synced_bytes;
+  last_end = end;
+}
+
+WalSyncTimer::WalSyncTimer(uint64_t bytes)
+    : bytes_(bytes), begin_(TheProcessWal().clock->Monotonic()) {}
+
+WalSyncTimer::~WalSyncTimer() {
+  ProcessWal& wal = TheProcessWal();
+  const absl::MutexLock lock(&wal.mutex);
+  wal.syncs.Add(begin_, wal.clock->Monotonic(), bytes_);
+}
+
+void WritePacer::Wait(uint64_t bytes) {
+  step_bytes_ += bytes;
+  if (step_bytes_ < kStepBytes) return;
+  absl::SleepFor(NextDelay(step_bytes_, TheProcessWal().clock->Monotonic(), ProcessWalSyncs()));
+  step_bytes_ = 0;
+}
+
+absl::Duration WritePacer::NextDelay(uint64_t bytes, absl::Duration now, const WalSyncs& wal) {
+  if (!seen_.has_value()) resumed_ = now;
+  const WalSyncs before = seen_.value_or(wal);
+  seen_ = wal;
+  const double halvings = absl::FDivDuration(wal.stalled - before.stalled, kRateHalvingStall);
+  bytes_per_second_ = std::max(kBytesPerSecondMin, bytes_per_second_ * std::exp2(-halvings));
+
+  const bool is_idle = now - wal.last_end > kWalIdleAfter;
+  const uint64_t paced_bytes = is_idle ? 0 : bytes - std::min(bytes, wal.bytes - before.bytes);
+  const absl::Duration step = absl::Seconds(static_cast<double>(paced_bytes) / bytes_per_second_);
+  resumed_ = std::max(now, resumed_ + step);
+  // A rate that the job does not reach says nothing about the disk.
+  if (resumed_ > now) bytes_per_second_ *= std::exp2(absl::FDivDuration(step, kRateDoublingTime));
+  return resumed_ - now;
+}
+
+}  // namespace etcdd::base

@@ -1,0 +1,85 @@
+#include "server/base/disk/write_pacer.h"
+
+#include <algorithm>
+
+#include "gtest/gtest.h"
+#include "server/base/clock.h"
+#include "server/base/file_system.h"
+#include "tests/support/temp_dir.h"
+
+namespace etcdd::base {
+namespace {
+
+// A disk with one queue. It serves a WAL that syncs 10 KB every 5 ms, and a paced job.
+struct SharedDisk {
+  static constexpr uint64_t kPieceBytes = 128 << 10;
+
+  absl::Duration Write(absl::Duration now, uint64_t bytes) {
+    free_at = std::max(free_at, now) + absl::Seconds(static_cast<double>(bytes) / (mbps * 1e6));
+    return free_at;
+  }
+
+  // Returns the job's MB/s.
+  double RunForAMinute() {
+    WritePacer pacer;
+    WalSyncs wal;
+    absl::Duration next_sync;
+    double written = 0;
+    for (absl::Duration now; now < absl::Minutes(1); written += kPieceBytes) {
+      while (next_sync <= now) {
+        const absl::Duration end = Write(next_sync, 10'000) + latency;
+        wal.Add(next_sync, end, 10'000);
+        longest_sync = std::max(longest_sync, end - next_sync);
+        next_sync = std::max(end, next_sync + absl::Milliseconds(5));
+      }
+      Write(now, kPieceBytes);
+      now += pacer.NextDelay(kPieceBytes, now, wal) + absl::Microseconds(10);
+    }
+    return written / 60e6;
+  }
+
+  double mbps = 0;
+  absl::Duration latency = absl::Microseconds(500);
+  absl::Duration free_at = absl::ZeroDuration();
+  absl::Duration longest_sync = absl::ZeroDuration();
+};
+
+TEST(WritePacer, UsesMuchOfAnyDiskAndKeepsSyncsShort) {
+  for (const double mbps : {25, 125, 500}) {
+    for (const double latency_ms : {0.5, 8.0}) {
+      SharedDisk disk{.mbps = mbps, .latency = absl::Milliseconds(latency_ms)};
+      EXPECT_GT(disk.RunForAMinute(), mbps / 3) << mbps << " " << latency_ms;
+      EXPECT_LT(disk.longest_sync, absl::Milliseconds(100)) << mbps << " " << latency_ms;
+    }
+  }
+}
+
+TEST(WritePacer, DoesNotWaitForAnIdleWal) {
+  WalSyncs wal;
+  EXPECT_EQ(WritePacer().NextDelay(8 << 20, absl::Seconds(1), wal), absl::ZeroDuration());
+  wal.Add(absl::Seconds(1), absl::Seconds(1), 100);
+  EXPECT_EQ(WritePacer().NextDelay(8 << 20, absl::Seconds(2), wal), absl::Seconds(1));
+  EXPECT_EQ(WritePacer().NextDelay(8 << 20, absl::Seconds(9), wal), absl::ZeroDuration());
+}
+
+TEST(WritePacer, StaysFasterThanAStalledWal) {
+  WritePacer pacer;
+  WalSyncs wal;
+  pacer.NextDelay(0, absl::ZeroDuration(), wal);
+  wal.Add(absl::ZeroDuration(), absl::Seconds(1), 50 << 20);
+  EXPECT_EQ(pacer.NextDelay(66 << 20, absl::Seconds(1), wal), absl::Seconds(1));
+}
+
+TEST(WritePacer, WaitsAfterARealLogWasSynced) {
+  const testing::TempDir temp;
+  const auto clock = NewSystemClock();
+  const auto file = *NewPosixFileSystem()->Open(temp.Path("log"), OpenMode::kTruncate);
+  ASSERT_EQ(file->Preallocate(4096), absl::OkStatus());
+  const absl::Duration begin = clock->Monotonic();
+  ASSERT_EQ(file->Sync(), absl::OkStatus());
+  WritePacer().Wait(1 << 20);
+  EXPECT_GE(clock->Monotonic() - begin, absl::Milliseconds(120));
+}
+
+}  // namespace
+}  // namespace etcdd::base

@@ -9,6 +9,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/etcdd/flag_values.h"
 #include "cmd/etcdd/flags.h"
+#include "cmd/etcdd/shared_settings.h"
 #include "cmd/etcdd/unit_advice.h"
 #include "server/base/status_macros.h"
 
@@ -367,6 +368,7 @@ absl::StatusOr<Config> MakeConfig(const FlagValues& values) {
   ETCDD_RETURN_IF_ERROR(FillBackup(values, &config.backup));
   ETCDD_ASSIGN_OR_RETURN(config.features, ParseFeatureGates(values.Text("feature-gates")));
   ETCDD_RETURN_IF_ERROR(config.Validate());
+  config.shared_settings = SharedSettings(values, config);
   return config;
 }
 

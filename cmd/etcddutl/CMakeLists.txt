@@ -26,7 +26,8 @@ etcdd_library(
 
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc
-    console/console_command.cc console/relay.cc doctor/doctor_command.cc doctor/examine.cc
+    console/console_command.cc console/relay.cc
+    doctor/answers.cc doctor/doctor_command.cc doctor/endpoints.cc doctor/examine.cc
     foreign_commands.cc main.cc member_settings.cc resize_command.cc
     migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc number_flags.cc
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc

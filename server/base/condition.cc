@@ -27,13 +27,18 @@ absl::Span<const ConditionText> ConditionTexts() {
        "The alarm NOSPACE is in force, so the cluster refuses new data.",
        "Delete keys and compact, or raise --quota-backend-bytes. Then run `etcdctl defrag "
        "--cluster` and `etcdctl alarm disarm` (docs/operations.md, \"A full database\")."},
+      {"two_clusters", kCritical, "Two clusters run, so clients may see different data.",
+       "Check --endpoints. Stop all members of the wrong cluster, and move their data directories "
+       "away. Keep those: they may hold writes that the other cluster lacks."},
       {"other_cluster", kCritical,
        "The member is alone in its cluster, and a member of its --initial-cluster runs in another.",
        "If its data is left over, stop it and move its data directory away. Otherwise correct "
        "--initial-cluster."},
       {"member_unreachable", kWarning, "The member does not answer.",
-       "Start it, or check its network. If its data is lost, replace it; that needs a quorum "
-       "(docs/membership.md)."},
+       "Start it, or check its network. If it waits, do what the detail says. If its data is lost, "
+       "replace it; that needs a quorum (docs/membership.md)."},
+      {"endpoint_unreachable", kWarning, "An endpoint does not serve clients.",
+       "Check its member, its network and its certificate, or remove it from --endpoints."},
       {"peer_link_down", kWarning, "The member cannot reach another one that runs.",
        "Check the network, names and peer certificates between the two."},
       {"member_waits", kCritical,
@@ -113,15 +118,18 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"standby_votes", kWarning, "The member has --standby, but it is a voter.",
        "After a failover or a promotion, remove the flag. To make it a standby, start it with an "
        "empty data directory (docs/sites.md)."},
+      {"cannot_rejoin", kWarning, "The member would not come back after the loss of its disk.",
+       "Correct the flags that the detail names, and restart those members one at a time "
+       "(docs/auto-membership.md)."},
+      {"peer_port_open", kWarning,
+       "Authentication is on, but anyone who reaches the member's peer port can change all data.",
+       "Give all members --peer-tls-secret-file or verified peer certificates, and only https:// "
+       "peer URLs (docs/security.md)."},
       {"force_flag_set", kWarning,
        "The member was started with --force-new-cluster. Its next start may remove all others.",
        "Remove the flag, and restart the member."},
       {"other_data", kWarning, "The member's volume holds a second data directory.",
-       "If that one has your data, point --data-dir to it. Otherwise move it away, and restart the "
-       "member."},
-      {"member_replaced", kWarning,
-       "The member started without data within the last hour, and replaced itself.",
-       "Check that its volume is mounted. If its disk was lost, do nothing."},
+       "If that one has your data, point --data-dir to it. Otherwise move it away."},
       {"member_unknown", kUnknown, "The member runs, but does not report its conditions.",
        "Ask that member directly. If it runs etcd or an earlier release, finish the upgrade."},
       {"no_answer", kUnknown, "No endpoint has told its conditions.",

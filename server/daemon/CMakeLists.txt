@@ -11,6 +11,7 @@ etcdd_library(
     memory.cc
     probe_server.cc
     root_user.cc
+    settings_report.cc
     start_line.cc
     take_over.cc
     threads.cc
@@ -31,6 +32,7 @@ etcdd_library(
     memory.h
     probe_server.h
     root_user.h
+    settings_report.h
     start_line.h
     take_over.h
     threads.h

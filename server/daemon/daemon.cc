@@ -35,6 +35,7 @@
 #include "server/daemon/memory.h"
 #include "server/daemon/probe_server.h"
 #include "server/daemon/root_user.h"
+#include "server/daemon/settings_report.h"
 #include "server/daemon/start_line.h"
 #include "server/daemon/take_over.h"
 #include "server/daemon/threads.h"
@@ -42,6 +43,7 @@
 #include "server/daemon/upkeep.h"
 #include "server/daemon/vitals.h"
 #include "server/discovery/discovery.h"
+#include "server/lifecycle/disk_loss.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/repair.h"
@@ -263,11 +265,19 @@ class Daemon {
                                                host_.peer_client());
   }
 
-  void AddVitals(v1::Vitals* vitals) const {
+  void AddVitals(v1::Vitals* vitals) {
     vitals->set_memory_bytes(AnonymousBytes(*fs_));
     vitals->set_memory_limit_bytes(memory_.budget().limit_bytes);
     if (const auto backup = backup_.status()) AddBackupVitals(*backup, vitals->mutable_backup());
-    AddSettings(config_, vitals);
+    AddSettings(config_, *server_, vitals);
+    AddNotes(config_, *server_, history_->replaced_at, vitals);
+    // Until then its list of members may be an old one.
+    if (!server_->ready()) {
+      *vitals->mutable_rejoin() = RejoinAnswer(v1::Rejoin::UNKNOWN, "it is still starting");
+      return;
+    }
+    AddAdmissions(server_, &server_->members(), &server_->versions(), vitals);
+    *vitals->mutable_rejoin() = disk_loss_.Forecast(server_->cluster());
   }
 
   void Report(base::Conditions* out) {
@@ -276,6 +286,8 @@ class Daemon {
     data_space_.Report(server_->backend().SizeBytes(), out);
     host_.Report(out);
     run_->Report(out);
+    disk_loss_.Report(out);
+    ReportPeerPort(config_, *server_, out);
     clients_.Report(out);
     audit_log_.Report(out);
     if (const auto backup = backup_.status()) ReportBackup(*backup, out);
@@ -399,6 +411,7 @@ class Daemon {
   ProbeServer probes_{&config_, system_clock_.get()};
   DaemonHost host_{
       {fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_, &probes_, io_threads_.get()}};
+  DiskLossForecast disk_loss_{&config_, host_.peer_client(), &clock_};
   DiskSpace wal_space_{&loop_, dir_.WalDir()};
   DiskSpace data_space_{&loop_, dir_.SnapDir()};
   DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};

@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
-#include "server/config/version.h"
 
 namespace etcdd::server {
 namespace {
@@ -59,29 +58,6 @@ void ReportBackup(const archive::Status& status, base::Conditions* out) {
     out->push_back({kBackupBehind, "those of the last " + absl::FormatDuration(lag)});
   }
   if (status.proof_is_partial) out->push_back({kBackupNotTested, ""});
-}
-
-// Where these differ, a client's answer or the cluster's safety depends on who is asked or leads.
-void AddSettings(const Config& config, v1::Vitals* vitals) {
-  const auto add = [vitals](const char* name, const auto& value) {
-    v1::Setting& setting = *vitals->add_settings();
-    setting.set_name(name);
-    setting.set_value(absl::StrCat(value));
-  };
-  const auto is_set = [](bool set) { return set ? "set" : "not set"; };
-  add("the version", std::string(kEtcddVersion));
-  add("--heartbeat-interval", config.heartbeat_interval_ms);
-  add("--election-timeout", config.election_timeout_ms);
-  add("--quota-backend-bytes", vitals->quota_bytes());
-  add("--max-request-bytes", config.request_bytes_max);
-  add("--max-txn-ops", config.txn_ops_max);
-  add("--auto-compaction-retention", config.auto_compaction_mode == CompactionMode::kPeriodic
-                                         ? absl::FormatDuration(config.auto_compaction_period)
-                                         : absl::StrCat(config.auto_compaction_revisions));
-  add("--auth-token", config.auth_token.starts_with("jwt") ? "jwt" : "simple");
-  add("--client-cert-auth", is_set(config.client_tls.client_cert_auth));
-  add("--backup-url", is_set(!config.backup.url.empty()));
-  add("--audit-log-path", is_set(!config.audit_log.path.empty()));
 }
 
 }  // namespace etcdd::server

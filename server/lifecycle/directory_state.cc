@@ -67,6 +67,8 @@ DirectoryState::Note CheckNote(base::FileSystem& fs, const DataDir& dir, Directo
 }
 
 // Directories beside this one do not count: several members may share a parent.
+}  // namespace
+
 std::string FindOtherData(base::FileSystem& fs, const DataDir& dir, const DirectoryState& state) {
   std::vector<std::string> paths;
   for (const std::string& name : state.unknown_names) {
@@ -78,8 +80,6 @@ std::string FindOtherData(base::FileSystem& fs, const DataDir& dir, const Direct
   }
   return "";
 }
-
-}  // namespace
 
 std::string NoForceMarkPath(const Config& config) {
   return base::JoinPath(DataDir(config.data_dir).SnapDir(), "etcdd.no-force");

@@ -39,7 +39,7 @@
 //      All other files go only in a repair (repair/README.md).
 //   4. Only a process that has the lock deletes files.
 //
-// ReadDirectory blocks.
+// The functions block.
 
 #include <cstdint>
 #include <optional>
@@ -50,6 +50,7 @@
 #include "absl/status/statusor.h"
 #include "server/base/file_system.h"
 #include "server/config/config.h"
+#include "server/config/data_dir.h"
 #include "server/lifecycle/repair/damage_note.h"
 #include "server/lifecycle/repair/member_log.h"
 #include "server/lifecycle/repair/owner.h"
@@ -107,6 +108,8 @@ struct DirectoryState {
 };
 
 std::string NoForceMarkPath(const Config& config);
+// DirectoryState::other_data as it is at this moment.
+std::string FindOtherData(base::FileSystem& fs, const DataDir& dir, const DirectoryState& state);
 
 // Changes nothing. An error: the files cannot be read, a volume hides them, or they break
 // invariant 1.

@@ -26,7 +26,7 @@ constexpr absl::Duration kRejoinInterval = absl::Seconds(1);
 constexpr absl::Duration kForceRepeatableFor = absl::Minutes(5);
 constexpr absl::Duration kPeerWatchInterval = absl::Seconds(1);
 constexpr absl::Duration kStoredPollInterval = absl::Milliseconds(10);
-constexpr absl::Duration kReplacementReportedFor = absl::Hours(1);
+constexpr absl::Duration kOtherDataInterval = absl::Seconds(1);
 
 // Learners do not count: an empty peer joins leftover data too.
 bool IsOnlyVoter(const membership::Cluster& cluster) {
@@ -66,6 +66,7 @@ void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
     if (is_isolated()) return RestartForBump();
     served_ = true;
     RecordOwner();
+    WatchOtherData();
     on_ready();
     if (config_.initial_cluster.size() > 1) WatchPeers();
     if (config_.standby) {
@@ -92,12 +93,6 @@ void MemberRun::Report(base::Conditions* out) const {
   if (history_.has_force_flag) out->push_back({base::ConditionKind::kForceFlagSet, ""});
   const std::string& other_data = facts_.directory.other_data;
   if (!other_data.empty()) out->push_back({base::ConditionKind::kOtherData, other_data});
-  if (history_.replaced_id != 0 &&
-      host_.clock().Wall() < history_.replaced_at + kReplacementReportedFor) {
-    out->push_back({base::ConditionKind::kMemberReplaced,
-                    absl::StrCat(dir_.root(), " lacked the data of member ",
-                                 base::LogId(history_.replaced_id))});
-  }
   const auto other =
       std::ranges::find(watched_peers_, SurveyedPeer::Kind::kOtherCluster, &SurveyedPeer::kind);
   if (other == watched_peers_.end()) return;
@@ -172,6 +167,18 @@ void MemberRun::RestartForBump() {
     history_.bump_after = {server_->applied_index(), server_->applied_term()};
     server_->Fail(RestartError("it has applied its WAL, and bumps the revision next"));
   });
+}
+
+void MemberRun::WatchOtherData() {
+  if (server_ == nullptr || server_->stopped() || facts_.directory.other_data.empty()) return;
+  base::Offload(
+      parts_.server.background,
+      [this, state = facts_.directory] { return FindOtherData(fs_, dir_, state); },
+      parts_.server.strand,
+      [this](std::string path) {
+        facts_.directory.other_data = std::move(path);
+        parts_.server.strand->PostAfter(kOtherDataInterval, [this] { WatchOtherData(); });
+      });
 }
 
 void MemberRun::WatchPeers() {

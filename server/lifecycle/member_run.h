@@ -151,6 +151,8 @@ class MemberRun {
   // Repeats itself after a failover. The former voters may not list the standby. If they return
   // empty, only this tells them not to found a cluster.
   void DialFormerVoters();
+  // Repeats itself until the second data directory is gone.
+  void WatchOtherData();
   // Repeats itself. It asks the listed peers while this member is alone in its cluster.
   void WatchPeers();
   void OnSurvey(Survey peers);

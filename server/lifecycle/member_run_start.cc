@@ -234,7 +234,7 @@ absl::Status MemberRun::AskPeers() {
 
 absl::Status MemberRun::WaitForPeers(const absl::Status& reason) {
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
-  host_.RefuseWith(absl::StrCat("this member does not serve its data: ", reason.message()));
+  host_.RefuseWith(absl::StrCat(kWaitsWithData, reason.message()));
   if (log_limiter_.IsDue()) {
     ETCDD_LOG(kWarn, "this member waits, and does not serve its data", {base::LogField(reason)});
   }

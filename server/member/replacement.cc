@@ -76,6 +76,11 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     });
   }
 
+  absl::Status CheckSettings(const membership::Member& former) const {
+    ETCDD_RETURN_IF_ERROR(CheckJoiner());
+    return CheckRoomForLearner(former);
+  }
+
  private:
   // The same for every member that is asked, so that a former id has one successor at most.
   uint64_t SuccessorId(bool was_learner) const {
@@ -332,6 +337,16 @@ void ReplaceMember(LocalMember* server, Members* members, const Versions* versio
                    ReplacementRequest request, ReplacementDone done) {
   std::make_shared<Replacement>(server, members, versions, std::move(request), std::move(done))
       ->Start();
+}
+
+absl::Status CheckWouldReplace(LocalMember* server, Members* members, const Versions* versions,
+                               const membership::Member& member) {
+  ReplacementRequest request;
+  request.joiner = member;
+  if (const auto& rules = server->options().join_rules) {
+    request.proof = membership::JoinProof(rules->key, SignedText(request));
+  }
+  return Replacement(server, members, versions, std::move(request), nullptr).CheckSettings(member);
 }
 
 std::string IdentityText(uint64_t cluster_id, uint64_t member_id) {

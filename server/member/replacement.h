@@ -57,6 +57,11 @@ using ReplacementDone = absl::AnyInvocable<void(absl::StatusOr<Successor>)>;
 void ReplaceMember(LocalMember* server, Members* members, const Versions* versions,
                    ReplacementRequest request, ReplacementDone done);
 
+// A dry run: whether this member's settings let it replace `member`, if that lost its disk and had
+// the right token and secret. It does not check for a quorum.
+absl::Status CheckWouldReplace(LocalMember* server, Members* members, const Versions* versions,
+                               const membership::Member& member);
+
 // --- GET /etcdd/identity ---
 
 // What a member that serves says there. Members of etcd and of etcdd 0.2 answer 404.

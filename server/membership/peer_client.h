@@ -20,6 +20,9 @@
 
 namespace etcdd::server {
 
+// A member that has data and may not serve it answers with status 503, this text and the reason.
+inline constexpr char kWaitsWithData[] = "this member does not serve its data: ";
+
 struct PeerRequest {
   std::string method = "GET";
   std::string path;  // "/members"

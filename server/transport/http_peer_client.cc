@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "server/net/http1/http1_client.h"
@@ -165,7 +166,11 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
     }
     if (verified.ok()) return Finish(std::move(answer_));
     reply_ = server::PeerReply();
-    OnFailed(absl::Status(verified.code(), absl::StrCat(url_, ": ", verified.message())));
+    // A member that waits with leftover data knows better than we do what is wrong.
+    const bool waits = answer_.status == 503 && answer_.body.starts_with(server::kWaitsWithData);
+    const absl::string_view why =
+        waits ? absl::StripAsciiWhitespace(answer_.body) : verified.message();
+    OnFailed(absl::Status(verified.code(), absl::StrCat(url_, ": ", why)));
   }
   void OnFailed(const absl::Status& status) override {
     if (!on_used_connection_ || reply_.status != 0) return GiveUpUrl(status);

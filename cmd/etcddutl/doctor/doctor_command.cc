@@ -1,12 +1,18 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <map>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "cmd/etcddutl/connection.h"
-#include "cmd/etcddutl/doctor/examine.h"
+#include "cmd/etcddutl/doctor/answers.h"
+#include "cmd/etcddutl/doctor/endpoints.h"
 #include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/log.h"
@@ -26,15 +32,40 @@ int ExitCodeOf(const server::ConditionList& conditions) {
   return conditions.empty() ? 0 : kHealthUnknown;
 }
 
-std::string SinceOf(const v1::Condition& condition) {
-  if (condition.since() == 0) return "";
-  return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(condition.since()),
-                          absl::UTCTimeZone());
+// The members' notes, each with the names of those that have it.
+std::vector<std::string> NotesOf(const v1::OverviewResponse& overview) {
+  std::map<std::string, std::set<std::string>> names;
+  for (const v1::MemberOverview& member : overview.members()) {
+    for (const std::string& note : member.vitals().notes()) {
+      names[note].insert(server::NameIn(overview, member.id()));
+    }
+  }
+  std::vector<std::string> notes;
+  for (const auto& [note, members] : names) {
+    notes.push_back(absl::StrCat(absl::StrJoin(members, ", "), ": ", note));
+  }
+  return notes;
+}
+
+// By name, in seconds. Empty: it has not caught up since its start.
+std::map<std::string, std::string> StandbyLags(const v1::OverviewResponse& overview) {
+  std::map<std::string, std::string> lags;
+  for (const v1::MemberOverview& member : overview.members()) {
+    if (!member.vitals().is_standby()) continue;
+    const float lag = member.vitals().standby_lag_seconds();
+    lags[server::NameIn(overview, member.id())] = lag >= 0 ? absl::StrFormat("%.1f", lag) : "";
+  }
+  return lags;
 }
 
 std::string FindingsAsText(const Findings& findings) {
-  std::string text = findings.note.empty() ? "" : ForTerminal(findings.note) + "\n";
-  text += ForTerminal(findings.overview.summary()) + "\n";
+  std::string text = ForTerminal(findings.overview.summary()) + "
+" + AnswersAsText(findings.overview);
+  for (const auto& [name, lag] : StandbyLags(findings.overview)) {
+    absl::StrAppend(&text, "Standby ", ForTerminal(name),
+                    lag.empty() ? " has not caught up" : " lags by at most " + lag + " s", "
+");
+  }
   std::string versions;
   for (const v1::MemberOverview& each : findings.overview.members()) {
     if (each.vitals().version().empty()) continue;
@@ -42,13 +73,17 @@ std::string FindingsAsText(const Findings& findings) {
                     server::NameIn(findings.overview, each.id()), " ", each.vitals().version());
   }
   if (!versions.empty()) text += ForTerminal(versions) + "\n";
+  if (!findings.note.empty()) text += ForTerminal(findings.note) + "\n";
+  for (const std::string& note : NotesOf(findings.overview)) {
+    absl::StrAppend(&text, "Note on ", ForTerminal(note), "\n");
+  }
   const auto add = [&text](const char* before, const std::string& value) {
     if (!value.empty()) absl::StrAppend(&text, before, ForTerminal(value));
   };
   for (const v1::Condition& each : findings.overview.conditions()) {
     add("\n", absl::StrCat(v1::Condition::Severity_Name(each.severity()), " ", each.name()));
     if (each.member_id() != 0) add(" on ", server::NameIn(findings.overview, each.member_id()));
-    add(" since ", SinceOf(each));
+    add(" since ", UtcText(each.since()));
     add("\n  Cause:  ", each.cause());
     add("\n  Detail: ", each.detail());
     add("\n  Remedy: ", each.remedy());
@@ -67,12 +102,17 @@ std::string FindingsAsJson(const Findings& findings, int exit_code) {
         ",\"severity\":", JsonText(absl::AsciiStrToLower(severity)),
         ",\"member\":", JsonText(id == 0 ? "" : server::NameIn(overview, id)),
         ",\"member_id\":", JsonText(id == 0 ? "" : base::LogId(id)),
-        ",\"since\":", JsonText(SinceOf(each)), ",\"cause\":", JsonText(each.cause()),
+        ",\"since\":", JsonText(UtcText(each.since())), ",\"cause\":", JsonText(each.cause()),
         ",\"detail\":", JsonText(each.detail()), ",\"remedy\":", JsonText(each.remedy()), "}");
   };
+  const auto lag_to_json = [](const auto& lag) {
+    return absl::StrCat("{\"member\":", JsonText(lag.first),
+                        ",\"lag_seconds\":", lag.second.empty() ? "null" : lag.second, "}");
+  };
   return absl::StrCat("{\"status\":\"", kStatusNames.at(static_cast<size_t>(exit_code)),
-                      "\",\"summary\":", JsonText(overview.summary()),
-                      ",\"failures_tolerated\":", overview.failures_tolerated(),
+                      "\",\"summary\":", JsonText(overview.summary()), ",", AnswersAsJson(overview),
+                      ",\"standbys\":", JsonList(StandbyLags(overview), lag_to_json),
+                      ",\"member_notes\":", JsonList(NotesOf(overview), JsonText),
                       ",\"conditions\":", JsonList(overview.conditions(), to_json),
                       ",\"note\":", JsonText(findings.note), "}\n");
 }
@@ -82,9 +122,8 @@ absl::Status RunDoctor(const Connection& connection, int* exit_code) {
   if (form != "simple" && form != "table" && form != "json") {
     return absl::InvalidArgumentError("doctor prints simple, table or json");
   }
-  ETCDD_ASSIGN_OR_RETURN(client::ClientOptions options, connection.Options());
-  options.prefer_nearest_error = true;
-  ETCDD_ASSIGN_OR_RETURN(const Findings findings, Examine(options));
+  ETCDD_ASSIGN_OR_RETURN(const client::ClientOptions options, connection.Options());
+  ETCDD_ASSIGN_OR_RETURN(const Findings findings, ExamineAll(options));
   *exit_code = ExitCodeOf(findings.overview.conditions());
   const std::string text =
       form == "json" ? FindingsAsJson(findings, *exit_code) : FindingsAsText(findings);

@@ -90,6 +90,14 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
   server::ConditionList& conditions = *overview.mutable_conditions();
   const absl::StatusOr<std::string> metrics = GetMetrics(options);
   const std::string page = metrics.value_or("");
+  for (const MetricLine& line : LinesOf(page, "etcd_server_id")) {
+    findings.source = Findings::Source::kOwnId;
+    findings.member_id = line.Id("server_id");
+  }
+  for (const MetricLine& line : LinesOf(page, "etcdd_cluster_info")) {
+    findings.cluster_id = line.Id("cluster_id");
+    findings.bootstrap_id = line.Id("bootstrap_id");
+  }
   const auto texts = base::ConditionTexts();
   for (const MetricLine& line : LinesOf(page, "etcdd_condition_since_timestamp_seconds")) {
     const std::string name = line.Label("condition");
@@ -98,18 +106,23 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
                                           : static_cast<base::ConditionKind>(text - texts.begin());
     AddCondition(kind, line.Id("member"), text == texts.end() ? name : "", &conditions);
     conditions.rbegin()->set_since(static_cast<int64_t>(line.value));
+    if (line.Label("severity") == "warning")
+      conditions.rbegin()->set_severity(v1::Condition::WARNING);
     v1::MemberOverview& member = *overview.add_members();
     member.set_id(line.Id("member"));
     member.set_name(line.Label("name"));
   }
   if (const auto tolerated = ValueOf(page, "etcdd_failures_tolerated")) {
     overview.set_failures_tolerated(static_cast<uint32_t>(*tolerated));
+    findings.source = Findings::Source::kMetrics;
     findings.note += ". The conditions are those of /metrics, which has no details.";
   } else if (absl::StartsWith(metrics.status().message(), "this member ")) {
-    AddCondition(kMemberWaits, 0, std::string(metrics.status().message()), &conditions);
+    AddCondition(kMemberWaits, 0,
+                 absl::StrCat(options.endpoints.front(), ": ", metrics.status().message()),
+                 &conditions);
     findings.note.clear();
   } else if (ValueOf(page, "etcd_server_has_leader") == 0) {
-    AddCondition(kNoLeader, 0, "", &conditions);
+    AddCondition(kNoLeader, findings.member_id, "", &conditions);
   } else {
     AddCondition(kNoAnswer, 0, std::exchange(findings.note, ""), &conditions);
   }
@@ -134,6 +147,7 @@ absl::Status AskOlderMember(const client::ClientOptions& options, const base::Cl
   vitals.set_commit_index(status.raftindex());
   vitals.set_applied_index(status.raftappliedindex());
   vitals.set_size_bytes(static_cast<uint64_t>(status.dbsize()));
+  if (member->id() == overview->header().member_id()) overview->set_leader(status.leader());
   if (status.leader() == 0) AddCondition(kNoLeader, member->id(), "", vitals.mutable_conditions());
   // Such as "memberID:12 alarm:NOSPACE". The list of alarms would need a quorum.
   for (const std::string& error : status.errors()) {
@@ -170,6 +184,8 @@ Findings FromEachMember(const etcdserverpb::MemberListResponse& listed,
                     "The member runs etcd or an earlier etcdd. Free disk space, memory, "
                     "certificates, clocks, settings and backups were not checked."};
   v1::OverviewResponse& overview = findings.overview;
+  findings.source = Findings::Source::kEachMember;
+  *overview.mutable_header() = listed.header();
   uint64_t committed = kUnappliedEntriesMax;
   for (const etcdserverpb::Member& each : listed.members()) {
     v1::MemberOverview& member = *overview.add_members();
@@ -188,12 +204,10 @@ Findings FromEachMember(const etcdserverpb::MemberListResponse& listed,
   return findings;
 }
 
-}  // namespace
-
-absl::StatusOr<Findings> Examine(const client::ClientOptions& options) {
+absl::StatusOr<Findings> Ask(const client::ClientOptions& options) {
   const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
   ETCDD_ASSIGN_OR_RETURN(const auto client, client::Client::Make(options, *clock));
-  Findings findings;
+  Findings findings{{}, "", Findings::Source::kOverview};
   absl::Status status =
       client->Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), &findings.overview);
   if (status.ok() && !findings.overview.summary().empty()) return findings;
@@ -203,6 +217,21 @@ absl::StatusOr<Findings> Examine(const client::ClientOptions& options) {
                           etcdserverpb::MemberListRequest(), &listed);
   }
   return status.ok() ? FromEachMember(listed, options, *clock) : FromMetrics(options, status);
+}
+
+}  // namespace
+
+absl::StatusOr<Findings> Examine(client::ClientOptions options, const std::string& endpoint) {
+  options.endpoints = {endpoint};
+  ETCDD_ASSIGN_OR_RETURN(Findings findings, Ask(options));
+  findings.endpoint = endpoint;
+  if (!findings.overview.has_header()) return findings;
+  findings.member_id = findings.overview.header().member_id();
+  findings.cluster_id = findings.overview.header().cluster_id();
+  for (const v1::MemberOverview& member : findings.overview.members()) {
+    if (member.id() == findings.member_id) findings.bootstrap_id = member.vitals().bootstrap_id();
+  }
+  return findings;
 }
 
 }  // namespace etcdd::utl

@@ -24,13 +24,22 @@ constexpr float kClockSkewSecondsMax = 1;
 // Releases without conditions send no time either.
 bool ReportsConditions(const v1::MemberOverview& member) { return member.vitals().time_ms() != 0; }
 
-void Merge(const v1::Condition& added, ConditionList* list) {
-  for (v1::Condition& earlier : *list) {
-    if (earlier.name() != added.name() || earlier.member_id() != added.member_id()) continue;
-    if (earlier.detail().find(added.detail()) != std::string::npos) return;
-    return earlier.set_detail(AsDetail(earlier.detail() + "; " + added.detail()));
+std::string JoinKeyOf(const v1::MemberOverview& member) {
+  const auto& settings = member.vitals().settings();
+  const auto found = std::ranges::find(settings, kJoinKeySetting, &v1::Setting::name);
+  return found == settings.end() ? "" : found->value();
+}
+
+// What `peer` would answer if `member` asked to be added again.
+v1::Rejoin AdmissionBy(const v1::MemberOverview& peer, const v1::MemberOverview& member) {
+  const auto& links = peer.vitals().links();
+  const auto link = std::ranges::find(links, member.id(), &v1::Link::member_id);
+  if (link == links.end()) return {};
+  if (link->admission().answer() == v1::Rejoin::YES && JoinKeyOf(peer) != JoinKeyOf(member)) {
+    return RejoinAnswer(v1::Rejoin::NO,
+                        "it has another --initial-cluster-token or --join-secret-file");
   }
-  *list->Add() = added;
+  return link->admission();
 }
 
 class Diagnosis {
@@ -47,6 +56,13 @@ class Diagnosis {
     CheckQuorum();
     CheckClocks();
     CheckSettings();
+    for (v1::MemberOverview& member : *overview_.mutable_members()) {
+      *member.mutable_rejoin() = RejoinOf(member);
+      if (!member.rejoin().is_mistake()) continue;
+      // The reason becomes the detail, which only root may see.
+      Add(kCannotRejoin, member.id(), member.rejoin().reason());
+      member.mutable_rejoin()->set_reason("see cannot_rejoin");
+    }
   }
 
  private:
@@ -69,8 +85,13 @@ class Diagnosis {
 
   void CheckMember(const v1::MemberOverview& member, uint64_t due_index) {
     const v1::Vitals& vitals = member.vitals();
-    for (const v1::Condition& each : vitals.conditions())
-      Merge(each, overview_.mutable_conditions());
+    for (v1::Condition each : vitals.conditions()) {
+      // A standby takes no writes, so none fail.
+      if (vitals.is_standby() && (each.name() == "no_leader" || each.name() == "disk_stalled")) {
+        each.set_severity(v1::Condition::WARNING);
+      }
+      MergeCondition(each, overview_.mutable_conditions());
+    }
     const char* const never = member.name().empty() ? "it was added and has never started: " : "";
     if (!Runs(member)) return Add(kMemberUnreachable, member.id(), never + member.error());
     running_.insert(member.id());
@@ -118,6 +139,49 @@ class Diagnosis {
         static_cast<uint32_t>(std::max(working_.size(), needed) - needed));
   }
 
+  // One of the members that it asks is enough.
+  v1::Rejoin AdmissionOf(const v1::MemberOverview& member) const {
+    v1::Rejoin refusal;
+    int refusals = 0;
+    const auto& asks = member.vitals().rejoin().asks();
+    for (const uint64_t id : asks) {
+      const auto peer = std::ranges::find(overview_.members(), id, &v1::MemberOverview::id);
+      if (peer == overview_.members().end()) continue;
+      v1::Rejoin answer = AdmissionBy(*peer, member);
+      if (answer.answer() == v1::Rejoin::YES) return answer;
+      if (answer.answer() != v1::Rejoin::NO) continue;
+      ++refusals;
+      refusal =
+          RejoinAnswer(v1::Rejoin::NO, "each member that it asks would refuse: " + answer.reason());
+      refusal.set_is_mistake(true);
+    }
+    if (refusals == asks.size()) return refusal;
+    return RejoinAnswer(v1::Rejoin::UNKNOWN, "a member that it would ask does not say");
+  }
+
+  v1::Rejoin RejoinOf(const v1::MemberOverview& member) const {
+    const v1::Vitals& vitals = member.vitals();
+    if (!vitals.has_rejoin()) {
+      return RejoinAnswer(v1::Rejoin::UNKNOWN, member.is_reachable()
+                                                   ? "it runs etcd or an earlier release"
+                                                   : "it does not answer");
+    }
+    if (vitals.rejoin().answer() != v1::Rejoin::YES) return vitals.rejoin();
+    v1::Rejoin admission = AdmissionOf(member);
+    if (admission.is_mistake()) return admission;
+    const auto is_unknown = [this](const v1::MemberOverview& other) {
+      return running_.contains(other.id()) && !ReportsConditions(other);
+    };
+    if (std::ranges::any_of(overview_.members(), is_unknown)) {
+      return RejoinAnswer(v1::Rejoin::UNKNOWN, "another member does not report its conditions");
+    }
+    const auto voters =
+        std::ranges::count(overview_.members(), false, &v1::MemberOverview::is_learner);
+    if (std::cmp_greater(working_.size() - working_.count(member.id()), voters / 2))
+      return admission;
+    return RejoinAnswer(v1::Rejoin::NO, "the others have no quorum without it");
+  }
+
   // The median counts as right: the member that asks may be the one that differs.
   void CheckClocks() {
     std::vector<std::pair<float, uint64_t>> clocks;
@@ -162,6 +226,22 @@ std::string AsDetail(std::string_view text) {
   return base::IsUtf8(cut) ? cut : absl::CHexEscape(cut);
 }
 
+void MergeCondition(const v1::Condition& added, ConditionList* list) {
+  for (v1::Condition& earlier : *list) {
+    if (earlier.name() != added.name() || earlier.member_id() != added.member_id()) continue;
+    if (earlier.detail().find(added.detail()) != std::string::npos) return;
+    return earlier.set_detail(AsDetail(earlier.detail() + "; " + added.detail()));
+  }
+  *list->Add() = added;
+}
+
+v1::Rejoin RejoinAnswer(v1::Rejoin::Answer answer, std::string_view reason) {
+  v1::Rejoin rejoin;
+  rejoin.set_answer(answer);
+  rejoin.set_reason(AsDetail(reason));
+  return rejoin;
+}
+
 void AddCondition(base::ConditionKind kind, uint64_t member_id, std::string_view detail,
                   ConditionList* list) {
   const base::ConditionText& text = base::ConditionTexts()[static_cast<size_t>(kind)];
@@ -172,7 +252,7 @@ void AddCondition(base::ConditionKind kind, uint64_t member_id, std::string_view
   added.set_cause(std::string(text.cause));
   added.set_detail(AsDetail(detail));
   added.set_remedy(std::string(text.remedy));
-  Merge(added, list);
+  MergeCondition(added, list);
 }
 
 void Diagnose(uint64_t due_index, v1::OverviewResponse* overview) {
@@ -196,7 +276,8 @@ void Summarize(v1::OverviewResponse* overview) {
                                             spare > 1 ? " members" : " member", " may fail.");
   if (has(v1::Condition::CRITICAL)) {
     overview->set_failures_tolerated(0);
-    overview->set_summary("Requests fail on some or all members.");
+    const bool is_split = std::ranges::count(list, "two_clusters", &v1::Condition::name) > 0;
+    overview->set_summary(is_split ? "Two clusters run." : "Requests fail on some or all members.");
   } else if (has(v1::Condition::WARNING)) {
     overview->set_summary("The cluster needs attention; " + may_fail);
   } else {

@@ -16,15 +16,22 @@ namespace etcdd::server {
 
 using ConditionList = google::protobuf::RepeatedPtrField<v1::Condition>;
 
+// The setting in which members with `auto` must agree to add each other.
+inline constexpr char kJoinKeySetting[] =
+    "the fingerprint of --initial-cluster-token and --join-secret-file";
+
 // A list has one condition for each kind and member. A second one adds its detail to the first.
 void AddCondition(base::ConditionKind kind, uint64_t member_id, std::string_view detail,
                   ConditionList* list);
+void MergeCondition(const v1::Condition& added, ConditionList* list);
+
+v1::Rejoin RejoinAnswer(v1::Rejoin::Answer answer, std::string_view reason);
 
 // Text from outside as a string of protobuf, which must be UTF-8. Long text is cut.
 std::string AsDetail(std::string_view text);
 
-// Fills in the conditions, `failures_tolerated` and the summary from the members and the alarms.
-// A member that has not applied the entry `due_index` is behind.
+// Fills in the conditions, `failures_tolerated`, each member's `rejoin` and the summary from the
+// members and the alarms. A member that has not applied the entry `due_index` is behind.
 void Diagnose(uint64_t due_index, v1::OverviewResponse* overview);
 
 // Sorts the conditions, and writes the summary from them and `failures_tolerated`.

@@ -59,10 +59,18 @@ Overview::Overview(const LocalMember* server, const Components* own)
   AddMetrics();
 }
 
-// Both are missing until the first round has ended: nothing is known then.
 void Overview::AddMetrics() {
   using Samples = std::vector<base::Metrics::Sample>;
   base::Metrics& registry = server_->metrics().registry;
+  registry.AddGaugeFamily(
+      "etcdd_cluster_info", "1 for the IDs of this member's cluster and of its history.",
+      [alive = lifetime_.token(), this] {
+        if (!alive) return Samples();
+        return Samples{{{{"bootstrap_id", base::LogId(BootstrapId())},
+                         {"cluster_id", base::LogId(server_->identity().cluster_id)}},
+                        1}};
+      });
+  // These two are missing until the first round has ended: nothing is known then.
   registry.AddGaugeFamily(
       "etcdd_condition_since_timestamp_seconds",
       "When each condition began that this member sees in the cluster, as in etcddutl doctor.",
@@ -87,7 +95,14 @@ void Overview::AddMetrics() {
                           });
 }
 
+uint64_t Overview::BootstrapId() const {
+  if (network_->peers == nullptr) return 0;
+  const membership::BootstrapId id = network_->peers->IdentityFor(0).bootstrap;
+  return id.known() ? id.value : 0;
+}
+
 void Overview::OnTick() {
+  own_conditions_.OnTick();
   const absl::Duration now = server_->clock().Monotonic();
   if (now - sampled_at_ >= kSampleInterval) TakeSample(now);
   if (now < next_round_) return;
@@ -132,6 +147,8 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
   if (request.check_backup()) host_.check_backup();
   components_->leader_priority->AddVitals(&vitals);
   components_->standbys->AddVitals(&vitals);
+  vitals.set_bootstrap_id(BootstrapId());
+  AddLinks(&vitals);
   host_.add_vitals(&vitals);
   base::Conditions found;
   own_conditions_.Report(&found);
@@ -144,7 +161,6 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
                  vitals.mutable_conditions());
   }
   Date(vitals.mutable_conditions(), &own_onsets_);
-  AddLinks(&vitals);
   return vitals;
 }
 

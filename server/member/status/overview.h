@@ -72,6 +72,8 @@ class Overview {
 
   void TakeSample(absl::Duration now);
   void AddMetrics();
+  // 0: not known.
+  uint64_t BootstrapId() const;
   void Collect(const v1::OverviewRequest& request, Answered done);
   void AskPeer(v1::MemberOverview* listed, const std::shared_ptr<Question>& question);
   void Answer(Question& question);

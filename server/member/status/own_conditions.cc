@@ -36,6 +36,22 @@ absl::Duration OwnConditions::Change::AgeAt(absl::Duration now, uint64_t present
 OwnConditions::OwnConditions(const LocalMember* member, const Components* own)
     : member_(*member), own_(*own), median_sync_({&member->metrics().wal_sync_seconds}, 0.5) {}
 
+uint64_t OwnConditions::CountTimeouts() const {
+  return own_.metrics->proposals_failed.value() + own_.metrics->read_indexes_failed.value();
+}
+
+// A member that starts may lose proposals of its own. They time out before the request of any
+// client can, and do not count.
+void OwnConditions::OnTick() {
+  const absl::Duration now = member_.clock().Monotonic();
+  if (!member_.ready()) starting_at_ = now;
+  if (IsStarting(now)) timeouts_.value = CountTimeouts();
+}
+
+bool OwnConditions::IsStarting(absl::Duration now) const {
+  return now < starting_at_ + own_.request_timeout + own_.options.timeouts().election;
+}
+
 void OwnConditions::CheckSyncs() {
   sync_ = absl::Seconds(median_sync_.Take().value_or(0));
   slow_checks_ = sync_ > own_.options.timeouts().election / kSlowSyncPart ? slow_checks_ + 1 : 0;
@@ -52,10 +68,9 @@ void OwnConditions::Report(base::Conditions* out) {
     out->push_back({kDiskAlmostFull, "the database waits for free space to remove its garbage"});
   }
   if (!member_.expects_leader()) out->push_back({kNoLeader, ""});
-  const uint64_t timeouts =
-      own_.metrics->proposals_failed.value() + own_.metrics->read_indexes_failed.value();
+  const uint64_t timeouts = CountTimeouts();
   const absl::Duration now = member_.clock().Monotonic();
-  if (timeouts_.AgeAt(now, timeouts) < kFailureShownFor) {
+  if (!IsStarting(now) && timeouts_.AgeAt(now, timeouts) < kFailureShownFor) {
     out->push_back({kRequestsTimeOut, absl::StrCat(timeouts, " since the member's start")});
   }
   if (dropped_lines_.AgeAt(now, base::DroppedLogLines()) < kFailureShownFor) {

@@ -21,6 +21,7 @@ class OwnConditions {
   // Both outlive this object.
   OwnConditions(const LocalMember* member, const Components* own);
 
+  void OnTick();
   // Judges the syncs since the last call. Called every few seconds.
   void CheckSyncs();
   void Report(base::Conditions* out);
@@ -36,13 +37,16 @@ class OwnConditions {
     absl::Duration at = -absl::InfiniteDuration();
   };
 
+  uint64_t CountTimeouts() const;
+  bool IsStarting(absl::Duration now) const;
   void ReportMemory(base::Conditions* out);
 
   const LocalMember& member_;
   const Components& own_;
   RecentQuantile median_sync_;
-  absl::Duration sync_;  // the last median
-  int slow_checks_ = 0;  // in a row
+  absl::Duration sync_;                                     // the last median
+  int slow_checks_ = 0;                                     // in a row
+  absl::Duration starting_at_ = -absl::InfiniteDuration();  // the last tick before it was ready
   Change timeouts_;
   Change refusals_;
   Change dropped_lines_;

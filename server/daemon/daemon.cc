@@ -277,7 +277,7 @@ class Daemon {
       return;
     }
     AddAdmissions(server_, &server_->members(), &server_->versions(), vitals);
-    *vitals->mutable_rejoin() = disk_loss_.Forecast(server_->cluster());
+    *vitals->mutable_rejoin() = disk_loss_.Forecast(server_->cluster(), vitals->bootstrap_id());
   }
 
   void Report(base::Conditions* out) {

@@ -55,6 +55,7 @@ void AddAdmissions(LocalMember* member, Members* members, const Versions* versio
   for (v1::Link& link : *vitals->mutable_links()) {
     const absl::Status would =
         CheckWouldReplace(member, members, versions, *member->cluster().member(link.member_id()));
+    if (absl::IsPermissionDenied(would)) continue;  // the answer stays unknown
     *link.mutable_admission() =
         RejoinAnswer(would.ok() ? v1::Rejoin::YES : v1::Rejoin::NO, std::string(would.message()));
   }

@@ -50,6 +50,7 @@ v1::Rejoin ForecastJoining(const Config& config, const RunningCluster& cluster,
     joining::Peer& peer = view.peers.emplace_back();
     peer.name = listed.name;
     peer.urls = listed.urls;
+    peer.bootstrap_id = cluster.bootstrap_id;
     uint64_t id = MemberAt(cluster.members, listed.urls);
     if (id == 0) {
       const auto seen = std::ranges::find(unlisted, listed.urls, &SurveyedPeer::urls);
@@ -58,6 +59,7 @@ v1::Rejoin ForecastJoining(const Config& config, const RunningCluster& cluster,
                             "it has not asked all of its --initial-cluster yet");
       }
       if (seen->kind == SurveyedPeer::Kind::kOwnCluster) id = seen->member_id;
+      peer.bootstrap_id = seen->bootstrap_id;
       peer.members = seen->members;
       peer.cluster_id = seen->members.empty() ? 0 : seen->cluster_id;
     }
@@ -93,7 +95,9 @@ v1::Rejoin ForecastEmptyStart(const Config& config, const RunningCluster& cluste
     return RejoinAnswer(v1::Rejoin::NO,
                         "without --initial-cluster-state=auto, you must replace it by hand");
   }
-  if (!listed.ok()) return Mistake(absl::StrCat("it would not start: ", listed.message()));
+  if (!listed.ok())
+    return Mistake(
+        absl::StrCat("it would not start with its --initial-cluster: ", listed.message()));
   if (!std::ranges::is_permutation(self->peer_urls, UrlTexts(config.initial_advertise_peer_urls))) {
     return Mistake(absl::StrCat("the cluster lists it at ", absl::StrJoin(self->peer_urls, ","),
                                 ". Correct --initial-advertise-peer-urls, or run `etcdctl member "
@@ -102,10 +106,11 @@ v1::Rejoin ForecastEmptyStart(const Config& config, const RunningCluster& cluste
   return ForecastJoining(config, cluster, unlisted);
 }
 
-v1::Rejoin DiskLossForecast::Forecast(const membership::Cluster& cluster) {
+v1::Rejoin DiskLossForecast::Forecast(const membership::Cluster& cluster, uint64_t bootstrap_id) {
   if (config_.IsAuto() && clock_.Monotonic() >= next_survey_) AskUnlisted(cluster);
   return ForecastEmptyStart(
-      config_, {cluster.cluster_id(), cluster.local_member_id(), cluster.members()}, unlisted_);
+      config_, {cluster.cluster_id(), cluster.local_member_id(), cluster.members(), bootstrap_id},
+      unlisted_);
 }
 
 void DiskLossForecast::AskUnlisted(const membership::Cluster& cluster) {

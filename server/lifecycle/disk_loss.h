@@ -25,6 +25,7 @@ struct RunningCluster {
   uint64_t id = 0;
   uint64_t own_member_id = 0;
   std::vector<membership::Member> members;
+  uint64_t bootstrap_id = 0;  // 0: not known
 };
 
 // `unlisted`: who answers at the URLs of --initial-cluster that no member has.
@@ -38,7 +39,7 @@ class DiskLossForecast {
       : config_(*config), peers_(*peers), clock_(*clock) {}
 
   // Also asks the unlisted URLs again when that is due. Later calls use their answers.
-  v1::Rejoin Forecast(const membership::Cluster& cluster);
+  v1::Rejoin Forecast(const membership::Cluster& cluster, uint64_t bootstrap_id);
   // Adds a condition if a removed member at one of those URLs has a quorum of its own.
   void Report(base::Conditions* out) const;
 

@@ -25,6 +25,7 @@ void ReadMembersReply(const membership::PeerIdentity& own, const PeerReply& repl
   peer->kind = is_own ? kOwnCluster : kOtherCluster;
   peer->cluster_id = reply.sender.cluster_id;
   peer->member_id = reply.sender.member_id;
+  peer->bootstrap_id = reply.sender.bootstrap.known() ? reply.sender.bootstrap.value : 0;
   peer->members = std::move(members);
 }
 

@@ -26,7 +26,8 @@ struct SurveyedPeer {
   uint64_t cluster_id = 0;
   uint64_t member_id = 0;  // 0: it does not say
   std::vector<membership::Member> members = {};
-  bool has_quorum = false;  // it has made a linearizable read; asked only before forcing
+  bool has_quorum = false;    // it has made a linearizable read; only with `asks_for_quorum`
+  uint64_t bootstrap_id = 0;  // 0: it does not say
 };
 using Survey = std::vector<SurveyedPeer>;
 

@@ -58,7 +58,8 @@ void ReplaceMember(LocalMember* server, Members* members, const Versions* versio
                    ReplacementRequest request, ReplacementDone done);
 
 // A dry run: whether this member's settings let it replace `member`, if that lost its disk and had
-// the right token and secret. It does not check for a quorum.
+// the right token and join secret. It does not check for a quorum. PermissionDenied: it depends on
+// a peer TLS secret that no handshake has shown.
 absl::Status CheckWouldReplace(LocalMember* server, Members* members, const Versions* versions,
                                const membership::Member& member);
 

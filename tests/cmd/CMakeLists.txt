@@ -9,6 +9,7 @@ etcdd_test(
     config_file_test.cc
     flags_refused_test.cc
     flags_test.cc
+    shared_settings_test.cc
   DEPENDS etcdd_flags etcdd_test_support)
 etcdd_test(NAME migration_plan_test SOURCES migration_plan_test.cc migration_run_test.cc
   DEPENDS etcdd_utl)

@@ -22,7 +22,8 @@ _FREE = r"(?<![\w.>:])(?:std::|::)?"
 # (pattern, places where it is allowed, what to use instead)
 BANNED = [
     (r"\bsleep_for\b|\bsleep_until\b|\bSleepFor\s*\(|" + _FREE + r"(?:usleep|nanosleep|sleep)\s*\(",
-     ["cmd/etcddutl/usage/levels.cc", "cmd/etcddutl/resize_command.cc",  # they ask a member again
+     ["cmd/etcddutl/doctor/examine.cc", "cmd/etcddutl/usage/levels.cc",
+      "cmd/etcddutl/resize_command.cc",  # they ask a member again
       "server/base/disk/write_pacer.cc"],  # it slows down a job that has its own thread
      "post a timer on a Strand, or wait for the event; tests advance FakeClock"),
     (_FREE + r"s?rand\s*\(|\brandom_device\b", [], "base::Random"),

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <tuple>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
@@ -52,22 +54,26 @@ Answer RejoinOf(const v1::OverviewResponse& overview) {
 
 Answer RestoreOf(const v1::OverviewResponse& overview) {
   if (Has(overview, "two_clusters")) return {"unknown", kTwoClustersRun};
+  if (Has(overview, "backup_two_clusters")) return {"unknown", kTwoClustersRun};
+  if (Has(overview, "backup_not_restorable")) return {"no", "see backup_not_restorable"};
   bool has_told = false;
-  bool has_backup = false;
-  const v1::BackupVitals* uploader = nullptr;
+  std::vector<const v1::BackupVitals*> backups;
   for (const v1::MemberOverview& member : overview.members()) {
-    const v1::BackupVitals& backup = member.vitals().backup();
     has_told |= !member.vitals().version().empty();
-    has_backup |= member.vitals().has_backup();
-    if (backup.is_shipping() && (!uploader || backup.newest_time() > uploader->newest_time())) {
-      uploader = &backup;
-    }
+    if (member.vitals().has_backup()) backups.push_back(&member.vitals().backup());
+    // A dry run reads names, and a restore test reads the data.
+    if (member.vitals().backup().proof_has_failed()) return {"unknown", "see backup_damaged"};
   }
   if (!has_told) return {"unknown"};
-  if (!has_backup) return {"no", "no member has --backup-url"};
-  if (uploader == nullptr) return {"unknown", "no member uploads; run `etcddutl backup verify`"};
-  if (uploader->oldest_time() == 0) return {"no", "the archive has no base backup yet"};
-  return {"yes", "", uploader->oldest_time(), uploader->newest_time()};
+  if (backups.empty()) return {"no", "no member has --backup-url"};
+  // The member that uploads also knows which files are corrupt.
+  const v1::BackupVitals& best = *std::ranges::max(backups, {}, [](const v1::BackupVitals* one) {
+    return std::tuple(one->check_time() != 0, one->is_shipping(), one->newest_time());
+  });
+  if (best.check_time() == 0 || best.oldest_time() == 0) {
+    return {"unknown", "no dry run has passed; run `etcddutl backup verify`"};
+  }
+  return {"yes", "", best.oldest_time(), best.newest_time()};
 }
 
 std::string AsText(const Answer& answer) {

@@ -13,6 +13,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/time/clock.h"
 #include "cmd/etcddutl/migrate/migration_facts.h"
 #include "proto/overview.grpc.pb.h"
 #include "proto/rpc.grpc.pb.h"
@@ -28,6 +29,7 @@ using server::AddCondition;
 // etcd refuses writes when it is so many entries behind.
 constexpr uint64_t kUnappliedEntriesMax = 5000;
 constexpr double kMeanSyncSecondsMax = 0.1;
+constexpr absl::Duration kCheckPollInterval = absl::Milliseconds(200);
 
 // A line of a page of metrics.
 struct MetricLine {
@@ -204,12 +206,33 @@ Findings FromEachMember(const etcdserverpb::MemberListResponse& listed,
   return findings;
 }
 
+// Has each member begin a dry run of the restore, and asks again until all have ended theirs.
+absl::Status GetCheckedOverview(client::Client& client, const base::Clock& clock,
+                                Findings* findings) {
+  const auto is_checking = [](const v1::MemberOverview& member) {
+    return member.vitals().backup().is_checking();
+  };
+  v1::OverviewRequest request;
+  request.set_check_backup(true);
+  const absl::Duration end = clock.Monotonic() + client.options().request_timeout;
+  while (true) {
+    ETCDD_RETURN_IF_ERROR(client.Call(&v1::Overview::Stub::Get, request, &findings->overview));
+    if (std::ranges::none_of(findings->overview.members(), is_checking)) return absl::OkStatus();
+    if (!request.check_backup() && clock.Monotonic() > end) break;
+    request.set_check_backup(false);
+    absl::SleepFor(kCheckPollInterval);
+  }
+  findings->note =
+      "A member still checks the backup, so it reports its previous check. "
+      "To wait longer, raise --command-timeout.";
+  return absl::OkStatus();
+}
+
 absl::StatusOr<Findings> Ask(const client::ClientOptions& options) {
   const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
   ETCDD_ASSIGN_OR_RETURN(const auto client, client::Client::Make(options, *clock));
   Findings findings{{}, "", Findings::Source::kOverview};
-  absl::Status status =
-      client->Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), &findings.overview);
+  absl::Status status = GetCheckedOverview(*client, *clock, &findings);
   if (status.ok() && !findings.overview.summary().empty()) return findings;
   etcdserverpb::MemberListResponse listed;
   if (status.ok() || absl::IsUnimplemented(status)) {

@@ -57,6 +57,7 @@ class LeftoverTest(AccidentCase):
         m.kill()
         files = digest(m.data_dir)
         self.assert_waits(m.launch(), LEFTOVER)
+        self.report_where(lambda report: LEFTOVER in str(report), others[0])
         self.assertEqual(digest(m.data_dir), files)
         os.rename(m.data_dir, m.data_dir + ".leftover")
         self.assert_whole(members)
@@ -72,6 +73,8 @@ class LeftoverTest(AccidentCase):
         m.kill()
         os.rename(m.data_dir + ".other", other.data_dir)
         self.await_condition(m.start(), "other_data")
+        os.rename(other.data_dir, m.data_dir + ".other")
+        self.is_silent(m)
 
     def test_a_restore_waits_for_its_archive(self):
         m, = members = self.planned(1)
@@ -125,7 +128,7 @@ class LeftoverTest(AccidentCase):
 
         unmount(m)
         self.assert_whole(members)
-        self.await_condition(members[0], "member_replaced")
+        self.assertIn("replaced itself", self.is_silent(members)["member_notes"][0])
         self.assertGreater(replaced_at(m), 0)
         mount(m, ".replaced")
         self.eventually("a second replacement", lambda: "its old data is set aside" in m.log_text())

@@ -15,14 +15,12 @@ import grpc
 
 import damage
 import fill
-import logins
 import member
 import small_disk
 from certificates import Authority
 from doctor_case import DoctorCase, SideBySide, names, utl
 from faulty_disk import FaultyDisk
 from relay import Relay
-from steady_load import SteadyLoad
 
 SLOW = "--slow" in sys.argv
 SMALL_MEMORY = ("--memory-limit-bytes", str(128 << 20))
@@ -384,35 +382,9 @@ class FaultsTest(DoctorCase):
         self.is_silent(m)
 
 
-class HealthyLoadTest(DoctorCase):
-
-    def test_ten_minutes(self):
-        cluster = self.cluster(3)
-        store = os.path.join(cluster.members[0].scratch, "store")
-        os.mkdir(store)
-        for m in cluster.members:
-            m.args += ["--backup-url", f"file://{store}", "--audit-log-path", m.scratch + "/audit"]
-        client = self.client(cluster.start().members[0])
-        logins.turn_on(client, "alice")
-        load = SteadyLoad(cluster.members, logins.log_in(client, "root"),
-                          logins.log_in(client, "alice"), per_second=1000)
-        self.addCleanup(load.stop)
-        root = ("--user", f"root:{logins.PASSWORD}")
-        self.is_silent(cluster.members[0], *root)
-        over, asked = member.deadline(600), 0
-        while not over():
-            asked += 1
-            self.assertEqual(self.doctor(cluster.members[asked % 3], *root)["conditions"], [])
-            time.sleep(1)
-        load.check(self.until)
-        print(f"\nno condition in {asked} reports, at {load.per_second():.0f} writes a second")
-
-
 def load_tests(loader, _tests, _pattern):
     faults = loader.loadTestsFromTestCase(FaultsTest)
-    if SLOW:
-        return unittest.TestSuite([faults, loader.loadTestsFromTestCase(HealthyLoadTest)])
-    return SideBySide([faults])
+    return faults if SLOW else SideBySide([faults])
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ from http_pages import fetch
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 ACTIVATE, NOSPACE = 1, 1
+AUTO = ("--initial-cluster-state", "auto")
 
 
 class DoctorTest(DoctorCase):
@@ -24,7 +25,11 @@ class DoctorTest(DoctorCase):
         self.is_silent(asked)
         done = utl("doctor", "--endpoints", asked.endpoint)
         self.assertEqual(done.returncode, 0)
-        self.assertRegex(done.stdout, "^All is well; 1 member may fail.\netcdd versions: .*\n$")
+        self.assertRegex(done.stdout, "^All is well; 1 member may fail.\n"
+                         "Members that may fail: 1\n"
+                         "A member that loses its disk comes back: no .m0, m1, m2: without .*\n"
+                         "Restore if all disks are lost: no .no member has --backup-url.\n"
+                         "etcdd versions: .*\n$")
         lost.kill()
         report = self.report_where(lambda report: names(report) == ["member_unreachable"], asked)
         condition = report["conditions"][0]
@@ -35,6 +40,7 @@ class DoctorTest(DoctorCase):
         done = utl("doctor", "--endpoints", f"{lost.endpoint},{asked.endpoint}")
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stdout, "^The cluster needs attention; no member may fail.\n"
+                         "Members that may fail: 0\n.*\n.*\n"
                          "etcdd versions: m[01] [^ ]+, m[01] [^ ]+\n\n"
                          f"WARNING member_unreachable on m2 since {condition['since']}\n"
                          "  Cause:  .*\n  Detail: .*refused\n  Remedy: .*\n$")
@@ -114,6 +120,80 @@ class DoctorTest(DoctorCase):
         asked = self.started(3, places=[{}, {}, older]).members[0]
         report = self.report_where(lambda report: names(report) == ["member_unknown"], asked)
         self.assertEqual((report["status"], report["failures_tolerated"]), ("unknown", 0))
+
+    def test_equal_flags_do_not_differ_beside_release_1_0(self):
+        older = {"program": released.program("a89db85f")}
+        members = self.started(3, *AUTO, "--auto-compaction-retention=1",
+                               places=[{}, {}, older]).members
+        for m in members:
+            report = self.report_where(lambda report: all(
+                re.fullmatch("the version is [^;]*", each["detail"])
+                for each in report["conditions"]), m)
+            self.assertEqual(report["rejoin"]["answer"], "unknown")
+
+    def test_an_endpoint_that_does_not_answer(self):
+        silent = self.member()
+        report = self.report_where(lambda report: names(report) == ["endpoint_unreachable"],
+                                   [self.member().start(), silent])
+        self.assertIn(silent.endpoint, report["conditions"][0]["detail"])
+
+    def assert_two_clusters(self, *members):
+        for order in (list(members), list(reversed(members))):
+            report = self.report_where(lambda report: "two_clusters" in names(report), order)
+            self.assertEqual((report["status"], report["failures_tolerated"]), ("critical", 0))
+
+    def test_two_clusters_with_the_same_ids(self):
+        members = [self.member("--bcrypt-cost=4").start() for _ in range(2)]
+        self.assert_two_clusters(*members)
+        for m in members:  # doctor has no login, and reads the metrics
+            logins.turn_on(self.client(m))
+            self.assert_two_clusters(*members)
+
+    def test_a_cluster_that_was_forced_from_a_live_one(self):
+        for program in (member.etcdd_binary(), released.program("a89db85f")):
+            cluster = self.started(3, places=[{"program": program}] * 3)
+            *others, forced = cluster.members
+            forced.terminate()
+            forced.peer_port = member.free_port()  # the others do not reach it
+            forced.args.append("--force-new-cluster")
+            self.assert_two_clusters(forced.start(), *others)
+            if program == member.etcdd_binary():
+                forced.terminate()
+                forced.args[-1:] = AUTO
+                self.assert_two_clusters(forced.start())
+            cluster.stop()
+
+    def test_two_voters_survive_no_disk_loss(self):
+        members = self.started(2, *AUTO).members
+        self.assertEqual(self.is_silent(members)["rejoin"], {
+            "answer": "no", "reason": "m0, m1: the others have no quorum without it"})
+
+    def test_a_standby_has_a_lag_and_no_condition(self):
+        cluster = self.started(3, *AUTO)
+        standby = cluster.joiner()
+        standby.args += [*AUTO, "--standby", "--leader-priority=1"]
+        standby.start()
+        report = self.report_where(
+            lambda report: report["status"] == "ok" and report["rejoin"]["answer"] == "yes"
+            and report["standbys"][0]["lag_seconds"] is not None, cluster.members)
+        self.assertEqual([each["member"] for each in report["standbys"]], ["m3"])
+        self.assertIn("\nStandby m3 lags by at most ",
+                      utl("doctor", "--endpoints", standby.endpoint).stdout)
+
+    def test_an_open_peer_port(self):
+        m = self.member("--bcrypt-cost=4").start()
+        root = ("--user", f"root:{logins.PASSWORD}")
+        self.assertEqual(self.is_silent(m)["member_notes"], [])
+        logins.turn_on(self.client(m))
+        self.assertIn("peer port is open", self.is_silent(m, *root)["member_notes"][0])
+        secret = pathlib.Path(m.scratch, "secret")
+        secret.write_text("0123456789abcdef" * 4)
+        usual = [*m.args, f"--listen-peer-urls=https://0.0.0.0:{m.peer_port}"]
+        for flag, found in (("--peer-auto-tls", ["peer_port_open"]),
+                            (f"--peer-tls-secret-file={secret}", [])):
+            m.terminate()
+            m.args = [*usual, flag]
+            self.report_where(lambda report: names(report) == found, m.start(), *root)
 
     def test_the_manual_lists_each_condition(self):
         kinds = re.findall(r'\{"(\w+)",\s+k(\w+),', (ROOT / "server/base/condition.cc").read_text())

@@ -25,8 +25,12 @@ def names(report):
 class SideBySide(unittest.TestSuite):
     """For tests that mostly wait."""
 
+    def __init__(self, suites, jobs=5):
+        super().__init__(suites)
+        self.jobs = jobs
+
     def run(self, result, debug=False):
-        with concurrent.futures.ThreadPoolExecutor(5) as threads:
+        with concurrent.futures.ThreadPoolExecutor(self.jobs) as threads:
             list(threads.map(lambda test: test(result), [test for suite in self for test in suite]))
         return result
 
@@ -34,8 +38,9 @@ class SideBySide(unittest.TestSuite):
 class DoctorCase(ProcessesTest):
 
     def doctor(self, at, *flags):
-        done = utl("doctor", "-w", "json", "--endpoints", f"{at.client_scheme}://{at.endpoint}",
-                   *flags)
+        """`at`: a member, or a list of members."""
+        urls = [f"{m.client_scheme}://{m.endpoint}" for m in (at if isinstance(at, list) else [at])]
+        done = utl("doctor", "-w", "json", "--endpoints", ",".join(urls), *flags)
         report = json.loads(done.stdout)
         self.assertEqual(done.returncode, EXIT_CODES[report["status"]], done)
         return report

@@ -86,7 +86,7 @@ class BinariesTest(case.ClusterTest):
                       fetch(m.port, "/metrics")[2])
         # Its exit code depends on the machine's disk.
         doctor = ["sh", "-c", '"$@" || true', "sh", utl, "doctor", "--endpoints", m.endpoint]
-        self.assertEqual(image.run(*doctor).splitlines()[1], f"etcdd versions: one {version}")
+        self.assertIn(f"etcdd versions: one {version}", image.run(*doctor).splitlines())
 
         build = pathlib.Path(member.etcdd_binary()).parents[2]
         package = re.search(r'CPACK_DEBIAN_PACKAGE_VERSION "(.*)"',

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <optional>
 #include <utility>
 
@@ -399,6 +400,27 @@ absl::StatusOr<std::string> ReadSecret(const SecretFile& file, const std::string
   return text;
 }
 
+// Empty for a pipe, which cannot be read again.
+std::string RegularFileOf(const FlagValues& values, const char* flag) {
+  std::error_code ignored;
+  return std::filesystem::is_regular_file(values.Text(flag), ignored) ? values.Text(flag) : "";
+}
+
+auto SecretFilesCheck(const FlagValues& values, const server::Config& config) {
+  return [join_path = RegularFileOf(values, "join-secret-file"), join = config.join_secret,
+          peer_path = RegularFileOf(values, "peer-tls-secret-file"),
+          peer = config.peer_tls.secrets]() -> absl::Status {
+    std::vector<Notice> ignored;
+    if (!join_path.empty() && ReadSecret(kJoinSecret, join_path, &ignored).value_or("") != join) {
+      return Invalid("--join-secret-file has changed, or cannot be read");
+    }
+    if (peer_path.empty()) return absl::OkStatus();
+    ETCDD_ASSIGN_OR_RETURN(const auto stored, ReadPeerSecrets(peer_path));
+    if (std::ranges::find_first_of(stored, peer) != stored.end()) return absl::OkStatus();
+    return Invalid("--peer-tls-secret-file has none of the secrets in use");
+  };
+}
+
 absl::Status AddSecrets(const FlagValues& values, const std::vector<std::string>& environment,
                         server::Config* config, std::vector<Notice>* notices) {
   if (const std::string path = values.Text("join-secret-file"); !path.empty()) {
@@ -414,6 +436,7 @@ absl::Status AddSecrets(const FlagValues& values, const std::vector<std::string>
     }
     ETCDD_ASSIGN_OR_RETURN(config->peer_tls.secrets, ReadPeerSecrets(path));
   }
+  config->check_secret_files = SecretFilesCheck(values, *config);
   config->root_password = VariableIn(environment, kRootPassword);
   if (const std::string path = VariableIn(environment, kRootPasswordFile); !path.empty()) {
     ETCDD_ASSIGN_OR_RETURN(config->root_password, ReadSecret(kRootSecret, path, notices));

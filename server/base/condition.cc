@@ -96,6 +96,9 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"backup_not_tested", kUnknown,
        "The member has too little memory for a restore test of the backup.",
        "Run `etcddutl backup verify` on another machine, or raise the memory limit."},
+      {"backup_not_checked", kUnknown, "The dry run of a restore has no result yet.",
+       "Wait for the first base backup. Otherwise check the store of --backup-url, or raise "
+       "--command-timeout."},
       {"disk_almost_full", kWarning, "The disk is almost full. The member stops when it is full.",
        "Make room on it, or enlarge it."},
       {"key_memory_almost_full", kWarning, "Keys and leases almost fill the member's memory.",

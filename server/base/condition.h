@@ -46,6 +46,7 @@ enum class ConditionKind : uint8_t {
   kBackupHasGap,
   kBackupLeftBehind,
   kBackupNotTested,
+  kBackupNotChecked,
   kDiskAlmostFull,
   kKeyMemoryAlmostFull,
   kNoCompaction,

@@ -7,6 +7,8 @@
 // Not thread-safe; fixed once the member runs.
 
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -234,6 +236,10 @@ struct Config {
   TracingConfig tracing;
 
   FeatureGates features;
+  // The flags that members compare with each other, such as "--max-txn-ops". They hold no secret.
+  std::map<std::string, std::string> shared_settings;
+  // Blocks. An error: the next start would not find the secrets in use in their files.
+  std::function<absl::Status()> check_secret_files = absl::OkStatus;
 
   // Raft ticks (heartbeats) until an election starts, at least 5 in a valid config.
   int ElectionTicks() const;

@@ -269,11 +269,12 @@ class Daemon {
     vitals->set_memory_bytes(AnonymousBytes(*fs_));
     vitals->set_memory_limit_bytes(memory_.budget().limit_bytes);
     if (const auto backup = backup_.status()) AddBackupVitals(*backup, vitals->mutable_backup());
+    vitals->set_run_id(run_id_);
     AddSettings(config_, *server_, vitals);
     AddNotes(config_, *server_, history_->replaced_at, vitals);
     // Until then its list of members may be an old one.
-    if (!server_->ready()) {
-      *vitals->mutable_rejoin() = RejoinAnswer(v1::Rejoin::UNKNOWN, "it is still starting");
+    if (!server_->ready() || server_->stopped()) {
+      *vitals->mutable_rejoin() = RejoinAnswer(v1::Rejoin::UNKNOWN, "it is starting or stopping");
       return;
     }
     AddAdmissions(server_, &server_->members(), &server_->versions(), vitals);
@@ -396,6 +397,7 @@ class Daemon {
   const base::RecentClock clock_{system_clock_.get()};
   const std::unique_ptr<base::Random> random_ = base::NewSystemRandom();
   const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem(held_);
+  const uint64_t run_id_ = random_->Next();
   base::Metrics metrics_;
   ServerMetrics counts_{&metrics_};
   DaemonTracing tracing_{config_, *fs_, system_clock_.get(), &metrics_};
@@ -411,7 +413,7 @@ class Daemon {
   ProbeServer probes_{&config_, system_clock_.get()};
   DaemonHost host_{
       {fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_, &probes_, io_threads_.get()}};
-  DiskLossForecast disk_loss_{&config_, host_.peer_client(), &clock_};
+  DiskLossForecast disk_loss_{&config_, host_.peer_client(), &clock_, &loop_, background_.get()};
   DiskSpace wal_space_{&loop_, dir_.WalDir()};
   DiskSpace data_space_{&loop_, dir_.SnapDir()};
   DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};

@@ -27,6 +27,20 @@ bool IsLocal(const Url& url) {
          url.host.starts_with("127.");
 }
 
+// Whether --initial-cluster has all voters, and only members.
+bool ListsCluster(const Config& config, const membership::Cluster& cluster) {
+  size_t listed = 0;
+  for (const membership::Member& member : cluster.members()) {
+    const auto found = std::ranges::find(config.initial_cluster, member.name, &InitialMember::name);
+    if (found != config.initial_cluster.end()) {
+      ++listed;
+    } else if (!member.is_learner) {
+      return false;
+    }
+  }
+  return listed == config.initial_cluster.size();
+}
+
 }  // namespace
 
 void AddSettings(const Config& config, const LocalMember& member, v1::Vitals* vitals) {
@@ -68,6 +82,11 @@ void AddNotes(const Config& config, const LocalMember& member, absl::Time replac
         "It started without data at %Y-%m-%dT%H:%M:%SZ, and replaced itself. Unless its disk was "
         "lost, check that its volume is mounted.",
         replaced_at, absl::UTCTimeZone()));
+  }
+  if (!config.backup.url.empty() && member.ready() && !ListsCluster(config, member.cluster())) {
+    vitals->add_notes(
+        "--initial-cluster does not list the current members. A restore uses that list, so update "
+        "it first.");
   }
   if (IsPeerPortOpen(config, member) && std::ranges::all_of(config.listen_peer_urls, IsLocal)) {
     vitals->add_notes(

@@ -108,6 +108,18 @@ v1::Rejoin ForecastEmptyStart(const Config& config, const RunningCluster& cluste
 
 v1::Rejoin DiskLossForecast::Forecast(const membership::Cluster& cluster, uint64_t bootstrap_id) {
   if (config_.IsAuto() && clock_.Monotonic() >= next_survey_) AskUnlisted(cluster);
+  if (!std::exchange(is_reading_secrets_, true)) {
+    base::Offload(background_, config_.check_secret_files, loop_,
+                  lifetime_.Guard([this](absl::Status status) {
+                    secret_files_ = std::move(status);
+                    is_reading_secrets_ = false;
+                  }));
+  }
+  if (!secret_files_.ok() && cluster.members().size() > 1) {
+    return Mistake(
+        absl::StrCat(secret_files_.message(),
+                     ". Put the file back, or finish changing the secret on all members"));
+  }
   return ForecastEmptyStart(
       config_, {cluster.cluster_id(), cluster.local_member_id(), cluster.members(), bootstrap_id},
       unlisted_);

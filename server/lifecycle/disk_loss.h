@@ -15,6 +15,7 @@
 #include "server/base/clock.h"
 #include "server/base/condition.h"
 #include "server/base/lifetime.h"
+#include "server/base/strand.h"
 #include "server/config/config.h"
 #include "server/lifecycle/peer_survey.h"
 #include "server/membership/cluster.h"
@@ -34,11 +35,12 @@ v1::Rejoin ForecastEmptyStart(const Config& config, const RunningCluster& cluste
 
 class DiskLossForecast {
  public:
-  // All outlive this object.
-  DiskLossForecast(const Config* config, PeerClient* peers, const base::Clock* clock)
-      : config_(*config), peers_(*peers), clock_(*clock) {}
+  // All outlive the last call.
+  DiskLossForecast(const Config* config, PeerClient* peers, const base::Clock* clock,
+                   base::Strand* loop, base::Strand* background)
+      : config_(*config), peers_(*peers), clock_(*clock), loop_(loop), background_(background) {}
 
-  // Also asks the unlisted URLs again when that is due. Later calls use their answers.
+  // Also asks the unlisted URLs and reads the secret files again. Later calls use the results.
   v1::Rejoin Forecast(const membership::Cluster& cluster, uint64_t bootstrap_id);
   // Adds a condition if a removed member at one of those URLs has a quorum of its own.
   void Report(base::Conditions* out) const;
@@ -49,6 +51,10 @@ class DiskLossForecast {
   const Config& config_;
   PeerClient& peers_;
   const base::Clock& clock_;
+  base::Strand* const loop_;
+  base::Strand* const background_;
+  absl::Status secret_files_;
+  bool is_reading_secrets_ = false;
   Survey unlisted_;
   std::string rival_;  // the name of that removed member; empty: there is none
   absl::Duration next_survey_ = -absl::InfiniteDuration();  // infinite while one is under way

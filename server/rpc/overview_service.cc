@@ -16,6 +16,7 @@ void TrimForClient(bool is_root, v1::OverviewResponse* overview) {
     member.mutable_vitals()->clear_links();
     member.mutable_vitals()->clear_settings();
     member.mutable_vitals()->clear_rejoin();
+    if (!is_root) member.mutable_vitals()->clear_notes();
   }
   if (is_root) return;
   for (v1::Condition& condition : *overview->mutable_conditions()) condition.clear_detail();

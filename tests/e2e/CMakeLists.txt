@@ -148,7 +148,7 @@ etcdd_e2e_test(NAME memory_connections_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME memory_process_test TIMEOUT 400 LABELS long)
 
 # doctor/
-etcdd_e2e_test(NAME disaster_test TIMEOUT 600 LABELS long)
+etcdd_e2e_test(NAME doctor_disaster_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME doctor_faults_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME doctor_test TIMEOUT 300 LABELS long)
 
@@ -241,7 +241,8 @@ etcdd_e2e_test(NAME ${chart}/cluster_test.py AS chart_slow WITH WholeTest TIMEOU
 
 # The long forms; an hour together.
 etcdd_e2e_test(NAME chaos_test AS chaos_slow WITH --slow TIMEOUT 3600 LABELS slow)
-etcdd_e2e_test(NAME disaster_test AS disaster_slow WITH --seeds 100 TIMEOUT 3600 LABELS slow)
+etcdd_e2e_test(NAME doctor_disaster_test AS doctor_disaster_slow WITH --seeds 100 TIMEOUT 3600
+  LABELS slow)
 etcdd_e2e_test(NAME doctor_quiet_test TIMEOUT 1200 LABELS slow)
 etcdd_e2e_test(NAME doctor_faults_test AS doctor_faults_slow WITH --slow TIMEOUT 1800 LABELS slow)
 etcdd_e2e_test(NAME live_change_test AS live_change_slow WITH --slow TIMEOUT 900 LABELS slow)

@@ -56,6 +56,7 @@ Answer RestoreOf(const v1::OverviewResponse& overview) {
   if (Has(overview, "two_clusters")) return {"unknown", kTwoClustersRun};
   if (Has(overview, "backup_two_clusters")) return {"unknown", kTwoClustersRun};
   if (Has(overview, "backup_not_restorable")) return {"no", "see backup_not_restorable"};
+  if (Has(overview, "backup_not_checked")) return {"unknown", "see backup_not_checked"};
   bool has_told = false;
   std::vector<const v1::BackupVitals*> backups;
   for (const v1::MemberOverview& member : overview.members()) {
@@ -68,7 +69,8 @@ Answer RestoreOf(const v1::OverviewResponse& overview) {
   if (backups.empty()) return {"no", "no member has --backup-url"};
   // The member that uploads also knows which files are corrupt.
   const v1::BackupVitals& best = *std::ranges::max(backups, {}, [](const v1::BackupVitals* one) {
-    return std::tuple(one->check_time() != 0, one->is_shipping(), one->newest_time());
+    return std::tuple(one->check_time() != 0 && one->oldest_time() != 0, one->is_shipping(),
+                      one->newest_time());
   });
   if (best.check_time() == 0 || best.oldest_time() == 0) {
     return {"unknown", "no dry run has passed; run `etcddutl backup verify`"};

@@ -59,12 +59,11 @@ std::map<std::string, std::string> StandbyLags(const v1::OverviewResponse& overv
 }
 
 std::string FindingsAsText(const Findings& findings) {
-  std::string text = ForTerminal(findings.overview.summary()) + "
-" + AnswersAsText(findings.overview);
+  std::string text =
+      ForTerminal(findings.overview.summary()) + "\n" + AnswersAsText(findings.overview);
   for (const auto& [name, lag] : StandbyLags(findings.overview)) {
     absl::StrAppend(&text, "Standby ", ForTerminal(name),
-                    lag.empty() ? " has not caught up" : " lags by at most " + lag + " s", "
-");
+                    lag.empty() ? " has not caught up" : " lags by at most " + lag + " s", "\n");
   }
   std::string versions;
   for (const v1::MemberOverview& each : findings.overview.members()) {

@@ -37,8 +37,11 @@ std::string Difference(const Findings& a, const Findings& b) {
                         base::LogId(b.cluster_id));
   }
   if (a.bootstrap_id != 0 && b.bootstrap_id != 0) {
-    if (a.bootstrap_id == b.bootstrap_id) return "";
-    return "different histories: one was forced, restored or started empty";
+    if (a.bootstrap_id != b.bootstrap_id)
+      return "different histories: one was forced, restored or started empty";
+    const bool is_copy =
+        a.member_id == b.member_id && a.run_id != 0 && b.run_id != 0 && a.run_id != b.run_id;
+    return is_copy ? "copies of one member's data" : "";
   }
   return IsStranger(a, b) || IsStranger(b, a) ? "different members" : "";
 }

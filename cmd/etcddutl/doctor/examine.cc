@@ -30,6 +30,8 @@ using server::AddCondition;
 constexpr uint64_t kUnappliedEntriesMax = 5000;
 constexpr double kMeanSyncSecondsMax = 0.1;
 constexpr absl::Duration kCheckPollInterval = absl::Milliseconds(200);
+// The listing of a large archive takes longer than a request.
+constexpr int kRequestTimeoutsToCheck = 4;
 
 // A line of a page of metrics.
 struct MetricLine {
@@ -206,25 +208,41 @@ Findings FromEachMember(const etcdserverpb::MemberListResponse& listed,
   return findings;
 }
 
+// Whether members make dry runs, and none has found either a restorable period or a fault.
+bool LacksDryRun(const v1::OverviewResponse& overview) {
+  bool is_expected = false;
+  for (const v1::MemberOverview& member : overview.members()) {
+    if (member.vitals().backup().oldest_time() != 0) return false;
+    is_expected |= member.vitals().has_backup() && member.vitals().run_id() != 0;
+  }
+  return is_expected && std::ranges::none_of(overview.conditions(), [](const v1::Condition& each) {
+           return each.name().starts_with("backup_");
+         });
+}
+
 // Has each member begin a dry run of the restore, and asks again until all have ended theirs.
 absl::Status GetCheckedOverview(client::Client& client, const base::Clock& clock,
-                                Findings* findings) {
-  const auto is_checking = [](const v1::MemberOverview& member) {
-    return member.vitals().backup().is_checking();
-  };
+                                v1::OverviewResponse* overview) {
   v1::OverviewRequest request;
   request.set_check_backup(true);
-  const absl::Duration end = clock.Monotonic() + client.options().request_timeout;
-  while (true) {
-    ETCDD_RETURN_IF_ERROR(client.Call(&v1::Overview::Stub::Get, request, &findings->overview));
-    if (std::ranges::none_of(findings->overview.members(), is_checking)) return absl::OkStatus();
-    if (!request.check_backup() && clock.Monotonic() > end) break;
-    request.set_check_backup(false);
+  ETCDD_RETURN_IF_ERROR(client.Call(&v1::Overview::Stub::Get, request, overview));
+  // Other callers may keep a member checking, so any run that began later will do.
+  const auto is_awaited = [asked_at = overview->time()](const v1::MemberOverview& member) {
+    const v1::BackupVitals& backup = member.vitals().backup();
+    return backup.is_checking() && backup.check_time() <= asked_at;
+  };
+  const absl::Duration end =
+      clock.Monotonic() + kRequestTimeoutsToCheck * client.options().request_timeout;
+  while (std::ranges::any_of(overview->members(), is_awaited) && clock.Monotonic() < end) {
     absl::SleepFor(kCheckPollInterval);
+    ETCDD_RETURN_IF_ERROR(client.Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), overview));
   }
-  findings->note =
-      "A member still checks the backup, so it reports its previous check. "
-      "To wait longer, raise --command-timeout.";
+  const auto late = std::ranges::find_if(overview->members(), is_awaited);
+  const uint64_t late_id = late == overview->members().end() ? 0 : late->id();
+  if (late_id != 0 || LacksDryRun(*overview)) {
+    AddCondition(kBackupNotChecked, late_id, "", overview->mutable_conditions());
+    server::Summarize(overview);
+  }
   return absl::OkStatus();
 }
 
@@ -232,7 +250,7 @@ absl::StatusOr<Findings> Ask(const client::ClientOptions& options) {
   const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
   ETCDD_ASSIGN_OR_RETURN(const auto client, client::Client::Make(options, *clock));
   Findings findings{{}, "", Findings::Source::kOverview};
-  absl::Status status = GetCheckedOverview(*client, *clock, &findings);
+  absl::Status status = GetCheckedOverview(*client, *clock, &findings.overview);
   if (status.ok() && !findings.overview.summary().empty()) return findings;
   etcdserverpb::MemberListResponse listed;
   if (status.ok() || absl::IsUnimplemented(status)) {
@@ -252,7 +270,9 @@ absl::StatusOr<Findings> Examine(client::ClientOptions options, const std::strin
   findings.member_id = findings.overview.header().member_id();
   findings.cluster_id = findings.overview.header().cluster_id();
   for (const v1::MemberOverview& member : findings.overview.members()) {
-    if (member.id() == findings.member_id) findings.bootstrap_id = member.vitals().bootstrap_id();
+    if (member.id() != findings.member_id) continue;
+    findings.bootstrap_id = member.vitals().bootstrap_id();
+    findings.run_id = member.vitals().run_id();
   }
   return findings;
 }

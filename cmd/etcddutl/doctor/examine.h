@@ -27,6 +27,7 @@ struct Findings {
   uint64_t member_id = 0;
   uint64_t cluster_id = 0;
   uint64_t bootstrap_id = 0;
+  uint64_t run_id = 0;
 };
 
 // InvalidArgument: the options are bad. A cluster that tells nothing is no error: its conditions

@@ -274,9 +274,15 @@ void Summarize(v1::OverviewResponse* overview) {
   const uint32_t spare = overview->failures_tolerated();
   const std::string may_fail = absl::StrCat(spare == 0 ? "no" : std::to_string(spare),
                                             spare > 1 ? " members" : " member", " may fail.");
+  // Another writer of the archive makes no request fail.
+  const auto fails_requests = [](const v1::Condition& each) {
+    return each.severity() == v1::Condition::CRITICAL && each.name() != "backup_two_clusters";
+  };
   if (has(v1::Condition::CRITICAL)) {
-    overview->set_failures_tolerated(0);
-    const bool is_split = std::ranges::count(list, "two_clusters", &v1::Condition::name) > 0;
+    const bool fails = std::ranges::any_of(list, fails_requests);
+    if (fails) overview->set_failures_tolerated(0);
+    const bool is_split =
+        !fails || std::ranges::count(list, "two_clusters", &v1::Condition::name) > 0;
     overview->set_summary(is_split ? "Two clusters run." : "Requests fail on some or all members.");
   } else if (has(v1::Condition::WARNING)) {
     overview->set_summary("The cluster needs attention; " + may_fail);

@@ -2,6 +2,7 @@
 
 import pathlib
 import re
+import shutil
 import unittest
 
 import grpc
@@ -148,6 +149,26 @@ class DoctorTest(DoctorCase):
         for m in members:  # doctor has no login, and reads the metrics
             logins.turn_on(self.client(m))
             self.assert_two_clusters(*members)
+
+    def test_a_copy_of_a_member(self):
+        original, copy = self.member().start(), self.member()
+        original.terminate()
+        shutil.copytree(original.data_dir, copy.data_dir)
+        self.assert_two_clusters(original.start(), copy.start())
+
+    def test_a_secret_file_that_has_changed(self):
+        secret = pathlib.Path(self.member().scratch, "secret")
+        for flag, scheme in (("--join-secret-file", "http"), ("--peer-tls-secret-file", "https")):
+            secret.write_text("a" * 32)
+            cluster = self.started(3, *AUTO, f"{flag}={secret}", scheme=scheme)
+            asked = cluster.members[0]
+            secret.write_text("b" * 32)
+            report = self.report_where(
+                lambda report: names(report)[:1] == ["cannot_rejoin"], asked)
+            self.assertIn(flag, report["conditions"][0]["detail"])
+            secret.write_text("a" * 32)
+            self.report_where(lambda report: report["rejoin"]["answer"] == "yes", asked)
+            cluster.stop()
 
     def test_a_cluster_that_was_forced_from_a_live_one(self):
         for program in (member.etcdd_binary(), released.program("a89db85f")):

@@ -69,7 +69,7 @@ class DisasterTest(Installation):
         while True:
             report = self.examine()
             is_content = ignores_warnings or report["status"] == "ok"
-            if is_content and promises(report, question) and "still checks" not in report["note"]:
+            if is_content and promises(report, question):
                 self.story.append(report["status"])
                 return report
             self.assertFalse(over(), f"the remedies do not help: {json.dumps(report, indent=1)}")

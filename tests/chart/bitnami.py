@@ -12,14 +12,15 @@ _TOKEN_FOLDER = "/opt/bitnami/etcd/certs/token"
 
 def secret(name, data):
     return {"apiVersion": "v1", "kind": "Secret",
-            "metadata": {"name": name, "namespace": helm.NAMESPACE},
+            "metadata": {"name": name},
             "data": {key: base64.b64encode(text.encode()).decode() for key, text in data.items()}}
 
 
-def release(name, chart=12, password=True, size="8Gi", image="bitnami/etcd", etcd="/etcd"):
+def release(name, chart=12, password=True, size="8Gi", image="bitnami/etcd", etcd="/etcd",
+            namespace=helm.NAMESPACE):
     """Three members. `chart` is the major version, and `etcd` the program's path on the host."""
     full = f"{name}-etcd"
-    domain = f"{full}-headless.{helm.NAMESPACE}.svc.cluster.local"
+    domain = f"{full}-headless.{namespace}.svc.cluster.local"
     labels = {"app.kubernetes.io/name": "etcd", "app.kubernetes.io/instance": name}
     if chart >= 9:
         labels["app.kubernetes.io/component"] = "etcd"
@@ -29,7 +30,7 @@ def release(name, chart=12, password=True, size="8Gi", image="bitnami/etcd", etc
         "ETCD_LISTEN_CLIENT_URLS": "http://0.0.0.0:2379",
         "ETCD_LISTEN_PEER_URLS": "http://0.0.0.0:2380",
         "ETCD_ADVERTISE_CLIENT_URLS": f"http://$(MY_POD_NAME).{domain}:2379,"
-                                      f"http://{full}.{helm.NAMESPACE}.svc.cluster.local:2379",
+                                      f"http://{full}.{namespace}.svc.cluster.local:2379",
         "ETCD_INITIAL_ADVERTISE_PEER_URLS": f"http://$(MY_POD_NAME).{domain}:2380",
         "ETCD_INITIAL_CLUSTER_TOKEN": "etcd-cluster-k8s",
         "ETCD_INITIAL_CLUSTER": ",".join(f"{full}-{n}=http://{full}-{n}.{domain}:2380"
@@ -43,7 +44,7 @@ def release(name, chart=12, password=True, size="8Gi", image="bitnami/etcd", etc
         env.append({"name": "ETCD_ROOT_PASSWORD", "valueFrom": {
             "secretKeyRef": {"name": full, "key": "etcd-root-password"}}})
     pod = {
-        "securityContext": {"fsGroup": 1001},
+        "securityContext": {"fsGroup": 1001}, "automountServiceAccountToken": False,
         "containers": [{
             "name": "etcd", "image": image, "command": ["/opt/bitnami/etcd/bin/etcd"], "env": env,
             "securityContext": {"runAsUser": 1001, "runAsGroup": 1001 if chart >= 10 else 0},
@@ -60,7 +61,7 @@ def release(name, chart=12, password=True, size="8Gi", image="bitnami/etcd", etc
 
     def made(api_version, kind, suffix, **spec):
         return {"apiVersion": api_version, "kind": kind, "spec": spec,
-                "metadata": {"name": full + suffix, "namespace": helm.NAMESPACE}}
+                "metadata": {"name": full + suffix}}
     ports = [{"name": "client", "port": 2379, "targetPort": "client"}]
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
     return helm.Rendered([

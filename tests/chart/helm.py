@@ -65,11 +65,11 @@ def setting(path, value):
     return functools.reduce(lambda inner, key: {key: inner}, reversed(path.split(".")), value)
 
 
-def render(values, release="my", live=(), chart=CHART, **options):
-    """Raises Refused, or AssertionError if an object is invalid. `live`: what `lookup` finds.
-    Options: upgrade, lint, apiVersions."""
+def render(values, release="my", live=None, chart=CHART, **options):
+    """Raises Refused, or AssertionError if an object is invalid. `live`: what `lookup` finds;
+    None is `helm template`. Options: upgrade, lint, apiVersions."""
     asked = {"chart": str(chart), "release": release, "namespace": NAMESPACE, "values": values,
-             "live": list(live), **options}
+             "live": live, **options}
     reply = json.loads(subprocess.check_output([_renderer()], input=json.dumps(asked), text=True))
     if reply["refused"]:
         raise Refused(reply["refused"])
@@ -119,7 +119,7 @@ def references(pod):
     if "serviceAccountName" in spec:
         yield "ServiceAccount", spec["serviceAccountName"], None
     for volume in spec.get("volumes", []):
-        if "secret" in volume:
+        if "secret" in volume and not volume["secret"].get("optional"):
             for item in volume["secret"].get("items", [{"key": None}]):
                 yield "Secret", volume["secret"]["secretName"], item["key"]
         if "persistentVolumeClaim" in volume:

@@ -1,22 +1,46 @@
-"""A stand-in for the kubelet: runs a pod's container in Docker, as the pod's spec says."""
+"""Runs a pod's containers in Docker, as the pod's spec says."""
 
 import base64
 import contextlib
 import http.client
+import ipaddress
 import os
 import pathlib
 import re
+import shutil
 import stat
 import subprocess
 import tempfile
 import threading
 import time
+import unittest
+import uuid
+
+import image
+import member
 
 # A container with another field would not run as Kubernetes runs it.
 _KNOWN = {"name", "image", "imagePullPolicy", "workingDir", "command", "args", "env", "envFrom",
           "securityContext", "resources", "ports", "volumeMounts", "startupProbe", "livenessProbe",
-          "readinessProbe"}
+          "readinessProbe", "terminationMessagePath", "terminationMessagePolicy"}
 _TICK_SECONDS = 0.1
+_BACK_OFF_SECONDS = 10
+_NOT_CREATED = 125  # the exit code of `docker run`, for example without the image
+
+
+def until(what, condition, seconds=5 * member.PATIENCE_SECONDS):
+    over = member.deadline(seconds)
+    while not (value := condition()):
+        assert not over(), f"not within {seconds} s: {what}"
+        time.sleep(0.2)
+    return value
+
+
+def data_of(each):
+    """The texts in a ConfigMap or a Secret."""
+    if each["kind"] == "Secret":
+        return {key: base64.b64decode(value).decode() for key, value in each["data"].items()}
+    return each["data"]
 
 
 def _expand(text, variables):
@@ -34,52 +58,107 @@ def _give_to_group(folder, group, mode):
                 os.chmod(path, os.stat(path).st_mode | mode | more)
 
 
-class Pod:
-    """`cluster` has the objects, the claims and the network (kubernetes.py)."""
+class Node:
+    """The image under test, volumes, and a network that leads nowhere else."""
 
-    def __init__(self, cluster, name, template, claims=(), domain=None):
-        self.name, self.template = name, template
-        self.ip = cluster.new_address()
+    def __init__(self):
+        if os.geteuid() != 0:
+            raise unittest.SkipTest("only root can give volumes to the pods' group")
+        self.image = self.network = "etcdd-test-" + uuid.uuid4().hex[:8]
+        image.build(self.image)
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="etcdd-chart-"))
+        self.pods = []  # also those that have ended
+        # A pod's address can be chosen only in a subnet that was chosen, so Docker suggests one.
+        create = "docker", "network", "create", "--internal", self.network
+        image.run(*create)
+        subnet = image.run("docker", "network", "inspect", "--format",
+                           "{{(index .IPAM.Config 0).Subnet}}", self.network)
+        image.run("docker", "network", "rm", self.network)
+        image.run(*create, f"--subnet={subnet}")
+        self.addresses = map(str, ipaddress.ip_network(subnet).hosts())
+        self.ip = next(self.addresses)
+        self.has_dns = False  # a server listens at `ip`; otherwise Docker resolves pods' names
+
+    def close(self):
+        for pod in self.pods:
+            pod.delete(kill=True)
+        for pod in self.pods:
+            pod.join()
+        image.run("docker", "network", "rm", self.network)
+        image.remove(self.image)
+        shutil.rmtree(self.folder)
+
+    def volume(self, claim):
+        """The folder of a claim; a new one is as a new file system."""
+        folder = self.folder / "volumes" / claim["metadata"]["uid"]
+        (folder / "lost+found").mkdir(parents=True, mode=0o700, exist_ok=True)
+        return folder
+
+    def logs(self, namespace):
+        pods = [pod for pod in self.pods if pod.namespace == namespace]
+        return "\n".join(f"--- {pod.name} at {pod.ip}\n" + "\n".join(pod.log().splitlines()[-20:])
+                         for pod in pods[-6:])
+
+
+class Pod:
+    """`find(kind, name)` returns an object of the pod's namespace, or raises KeyError."""
+
+    def __init__(self, node, described, find):
+        self.name, self.namespace = (described["metadata"][key] for key in ("name", "namespace"))
+        self.ip = next(node.addresses)
         self.ready = False
         self.restarts = 0
         self.exit_code = None
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix=name, dir=cluster.folder))
-        self._cluster, self._spec, self._domain = cluster, template["spec"], domain
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix=self.name + "-", dir=node.folder))
+        self._node, self._spec, self._find = node, described["spec"], find
         self.container, = self._spec["containers"]
         self._stop = None  # the command that ends the container
+        self._deleted = threading.Event()
         self._error = None
-        self._volumes = {volume: cluster.claim(f"{volume}-{name}") for volume in claims}
-        self._volumes.update((volume["name"], self._make(volume))
-                             for volume in self._spec.get("volumes", []))
+        self._volumes = {volume["name"]: self._make(volume)
+                         for volume in self._spec.get("volumes", [])}
         if group := self._spec["securityContext"].get("fsGroup"):
-            secrets = [each["name"] for each in self._spec.get("volumes", []) if "secret" in each]
-            for volume, folder in self._volumes.items():
-                _give_to_group(folder, group, 0o440 if volume in secrets else 0o660)
+            for volume in self._spec.get("volumes", []):
+                _give_to_group(self._volumes[volume["name"]], group,
+                               0o440 if "secret" in volume else 0o660)
         self._thread = threading.Thread(target=self._live)
         self._thread.start()
+        node.pods.append(self)
 
     def _data(self, kind, name):
-        data = self._cluster.objects[kind, name]["data"]
-        if kind == "Secret":
-            return {key: base64.b64decode(value).decode() for key, value in data.items()}
-        return data
+        return data_of(self._find(kind, name))
 
     def _make(self, volume):
         if "hostPath" in volume:
             return volume["hostPath"]["path"]
-        if "persistentVolumeClaim" in volume:
-            return self._cluster.claim(volume["persistentVolumeClaim"]["claimName"])
+        if claim := volume.get("persistentVolumeClaim"):
+            return self._node.volume(self._find("PersistentVolumeClaim", claim["claimName"]))
         folder = self.folder / volume["name"]
         folder.mkdir()
         if "emptyDir" in volume:
             folder.chmod(0o777)
             return folder
         secret = volume["secret"]
-        data = self._data("Secret", secret["secretName"])
-        for item in secret.get("items", [{"key": key, "path": key} for key in data]):
-            (folder / item["path"]).write_text(data[item["key"]])
-            (folder / item["path"]).chmod(secret["defaultMode"])
+        with contextlib.suppress(*[KeyError] if secret.get("optional") else []):
+            data = self._data("Secret", secret["secretName"])
+            for item in secret.get("items", [{"key": key, "path": key} for key in data]):
+                (folder / item["path"]).write_text(data[item["key"]])
+                (folder / item["path"]).chmod(secret["defaultMode"])
         return folder
+
+    def _dns_options(self):
+        # No resolver listens there, so a name that no pod has fails at once, and stays here.
+        options = ["--dns=127.0.0.1", f"--hostname={self.name}"]
+        zone = f"{self.namespace}.svc.cluster.local"
+        if service := self._spec.get("subdomain"):
+            options += [f"--domainname={service}.{zone}",
+                        f"--network-alias={self.name}.{service}.{zone}"]
+        if self._node.has_dns:
+            (self.folder / "resolv.conf").write_text(
+                f"search {zone} svc.cluster.local cluster.local\n"
+                f"nameserver {self._node.ip}\noptions ndots:5\n")
+            options.append(f"--volume={self.folder}/resolv.conf:/etc/resolv.conf:ro")
+        return options
 
     def _variables(self, container):
         """As they are at this moment: the kubelet reads them at each start of a container."""
@@ -111,14 +190,10 @@ class Pod:
         variables = self._variables(container)
         program, *arguments = (_expand(word, variables)
                                for word in container["command"] + container.get("args", []))
-        # No resolver listens there, so a name that no pod has fails at once, and stays here.
-        options = ["--dns=127.0.0.1", f"--network={self._cluster.network}", f"--ip={self.ip}",
-                   f"--name={self.name}", f"--hostname={self.name}", f"--entrypoint={program}",
+        options = [*self._dns_options(), f"--network={self._node.network}", f"--ip={self.ip}",
+                   f"--name={self.folder.name}", f"--entrypoint={program}",
                    f"--user={user}:{context.get('runAsGroup', 0)}",
                    f"--workdir={container.get('workingDir', '')}"]
-        if self._domain:
-            options += [f"--domainname={self._domain}",
-                        f"--network-alias={self.name}.{self._domain}"]
         options += [f"--env={name}={value}" for name, value in variables.items()]
         options += [f"--cap-drop={name}"
                     for name in context.get("capabilities", {}).get("drop", [])]
@@ -192,7 +267,7 @@ class Pod:
             self.ready = False
             # Docker may not have made the container yet.
             while process.poll() is None:
-                subprocess.run(["docker", *(self._stop or ["kill"]), self.name],
+                subprocess.run(["docker", *(self._stop or ["kill"]), self.folder.name],
                                capture_output=True, check=False)
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     process.wait(1)
@@ -204,9 +279,12 @@ class Pod:
                 assert self._run(container) == 0, self.log()
             while True:
                 self.exit_code = self._run(self.container)
-                if self._stop or self._spec.get("restartPolicy") == "Never":
+                if self.exit_code != _NOT_CREATED:
+                    if self._stop or self._spec.get("restartPolicy") == "Never":
+                        return
+                    self.restarts += 1
+                if self._deleted.wait(_BACK_OFF_SECONDS):
                     return
-                self.restarts += 1
         except Exception as error:  # gone() raises it in the test's thread
             self._error = error
 
@@ -214,10 +292,7 @@ class Pod:
         """Begins to end the pod."""
         grace = self._spec.get("terminationGracePeriodSeconds", 30)
         self._stop = ["kill"] if kill else ["stop", "-t", str(grace)]
-
-    @property
-    def deleted(self):
-        return self._stop is not None
+        self._deleted.set()
 
     def gone(self):
         if self._error:
@@ -229,8 +304,8 @@ class Pod:
 
     def execute(self, *command):
         """As `kubectl exec`."""
-        return subprocess.run(["docker", "exec", self.name, *command], text=True, check=False,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        return subprocess.run(["docker", "exec", self.folder.name, *command], text=True,
+                              check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     def log(self):
         path = self.folder / "log"

@@ -7,6 +7,7 @@ import json
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -34,11 +35,16 @@ def render(*values, **options):
 
 
 def upgrade(old, *values):
-    return render(*values, live=old.objects, upgrade=True)
+    return render(*values, live=old.objects + old.hooks, upgrade=True)
 
 
 def variables(pod):
     return {each["name"]: each.get("value") for each in pod["spec"]["containers"][0]["env"]}
+
+
+def claim(ordinal, uid="old"):
+    return {"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+            "metadata": {"name": f"data-my-etcd-{ordinal}", "uid": uid}}
 
 
 def secrets(rendered):
@@ -138,6 +144,10 @@ class ObjectsTest(ChartTest):
         self.assertEqual(made.forbidden, [])
 
     def test_monitoring_is_that_of_docker_monitoring(self):
+        for name in "alerts.yaml", "grafana-dashboard.json":
+            self.assertTrue(
+                (helm.CHART / "files" / name).read_text() == page.read(f"docker/monitoring/{name}"),
+                f"run: cp docker/monitoring/{name} packaging/helm/etcdd/files/")
         made = render(sample("everything"))
         self.assertEqual(made.all("ConfigMap")["my-etcd-dashboard"]["data"]["etcdd.json"],
                          page.read("docker/monitoring/grafana-dashboard.json"))
@@ -182,14 +192,13 @@ class UpgradeTest(ChartTest):
     def test_a_resize_changes_no_pod_and_no_secret(self):
         new = upgrade(self.old, {"replicaCount": 5})
         self.assertEqual(new.pod, self.old.pod)
-        self.assertEqual(secrets(new), secrets(self.old))
+        self.assertLess(secrets(new).items(), secrets(self.old).items())
         members = new.one("ConfigMap")["data"]["ETCD_INITIAL_CLUSTER"]
         self.assertEqual(members.split(",")[4],
                          "my-etcd-4=http://my-etcd-4.my-etcd-headless.test.svc.cluster.local:2380")
         for event in "pre-upgrade", "pre-rollback":
             hook, = new.hooks_of(event)
-            self.assertIn(f"--members={members}",
-                          hook["spec"]["template"]["spec"]["containers"][0]["args"])
+            self.assertIn(members, hook["spec"]["template"]["spec"]["containers"][0]["args"])
 
     def test_random_secrets_say_what_to_set(self):
         again = render(self.three)
@@ -201,26 +210,88 @@ class UpgradeTest(ChartTest):
 
     def test_the_hook_needs_nothing_that_the_upgrade_brings(self):
         old = render(self.three, setting("auth.rbac.create", False))
-        hook, = upgrade(old, self.three, setting("serviceAccount.name", "new")).hooks
+        new = upgrade(old, self.three, setting("serviceAccount.name", "new"))
+        hook, = new.hooks_of("pre-rollback")
         self.assertEqual(missing(hook["spec"]["template"], old), set())
 
-    def test_no_hook_where_it_cannot_reach_the_members(self):
+    def test_no_resize_where_the_hook_cannot_reach_the_members(self):
         restore = {"backup": {"url": "s3://b", "restoreIfEmpty": True}}
-        new = upgrade(self.old, self.three, restore)
-        self.assertEqual(new.hooks, [])
-        self.assertEqual(new.one("ConfigMap")["data"]["ETCD_BACKUP_RESTORE_IF_EMPTY"], "true")
-        for new in (upgrade(self.old, self.three, setting("auth.client", AUTO_TLS)),
-                    render(upgrade=True)):
-            self.assertEqual(new.hooks_of("pre-upgrade"), [])
-            self.assertEqual(len(new.hooks_of("pre-rollback")), 1)
         for values in (restore, setting("auth.client", AUTO_TLS),
                        setting("preUpgradeJob.enabled", False)):
             self.assert_refused("replicaCount", values, live=self.old.objects)
 
     def test_the_password_stays_when_a_value_turns_it_off(self):
         new = upgrade(self.old, self.three, setting("auth.rbac.create", False))
-        self.assertEqual(secrets(new), secrets(self.old))
+        self.assertIn("my-etcd-join", secrets(new))
         self.assertIn("ETCDCTL_USER", variables(new.hooks[0]["spec"]["template"]))
+
+    def test_no_revision_lists_a_secret_that_operators_edit(self):
+        first = render(live=[])
+        created = first.hooks_of("pre-install")
+        self.assertEqual([each["metadata"]["name"] for each in created],
+                         ["my-etcd", "my-etcd-peer-secret"])
+        second = render(live=first.objects + created, upgrade=True)
+        self.assertEqual([*secrets(first), *secrets(second)], ["my-etcd-jwt-token"] * 2)
+        self.assertEqual([each["kind"] for each in first.hooks_of("pre-rollback") + second.hooks],
+                         ["Job"] * 2)
+        # A hook would replace it. Helm refuses to list it.
+        self.assertIn("my-etcd", secrets(render(live=[bitnami.secret("my-etcd", {"a": "b"})])))
+
+    def test_only_a_new_cluster_gets_the_peer_secret(self):
+        first = render(live=[])
+        kept = [*first.hooks_of("pre-install"), claim(0)]
+        for case, made, gets in (
+                ("install", first, True), ("its upgrade", upgrade(first), True),
+                ("install on its volumes", render(live=kept), True),
+                ("asked for", render(setting("auth.peerSecret.existingSecret", "s")), True),
+                ("template", self.old, False), ("plain upgrade", upgrade(self.old), False),
+                ("install on plain volumes", render(self.three, live=[claim(2)]), False),
+                ("orphaned pods", render(live=[], upgrade=True), False),
+                ("for template", render(setting("auth.join.existingSecret", "s"), live=[]), False)):
+            found = variables(made.pod)
+            self.assertEqual("ETCD_PEER_TLS_SECRET_FILE" in found, gets, case)
+            self.assertEqual("https" in found["ETCD_INITIAL_ADVERTISE_PEER_URLS"], gets, case)
+            self.assertEqual("Any pod can" not in made.texts["etcdd/templates/NOTES.txt"], gets)
+        on, off = (setting("auth.peerSecret.enabled", value) for value in (True, False))
+        self.assert_refused("auth.peerSecret", on, live=self.old.objects)
+        self.assert_refused("auth.peerSecret", off, live=first.objects)
+        self.assert_refused("refuse each other", on,
+                            live=render(setting("auth.peer", AUTO_TLS)).objects)
+        self.assert_refused("the volumes exist", on, live=[claim(0)])
+        self.assert_refused("members have a peer secret", live=first.objects)
+        self.assert_refused("not both", on, sample("everything"))
+
+    def test_it_waits_only_for_young_pods(self):
+        for ready, available, waits in (3, 0, True), (2, 1, True), (3, 2, False), (0, 0, False):
+            old = copy.deepcopy(self.old)
+            old.one("StatefulSet")["status"] = {"readyReplicas": ready,
+                                                "availableReplicas": available}
+            new = upgrade(old, self.three)
+            self.assertEqual((len(new.hooks_of("pre-upgrade")), new.forbidden), (1 + waits, []))
+
+    def test_no_resize_that_kubernetes_would_refuse_afterwards(self):
+        for name, value in (("persistence.size", "20Gi"), ("persistence.storageClass", "fast"),
+                            ("persistence.enabled", False), ("componentInSelector", False)):
+            self.assert_refused(name.split(".")[0], setting(name, value), live=self.old.objects)
+        upgrade(self.old, setting("persistence.size", "8192Mi"))
+        upgrade(render(sample("everything")), sample("everything"), self.three)
+
+    def test_a_restore(self):
+        backup = merged(self.three, setting("backup.url", "s3://b"))
+        restoring = render(backup, {"backup": {"restoreIfEmpty": True, "restoreTimeline": "a1"}},
+                           live=[*self.old.objects, claim(4)])
+        self.assertLess({("ETCD_BACKUP_RESTORE_IF_EMPTY", "true"),
+                         ("ETCD_BACKUP_RESTORE_TIMELINE", "a1")},
+                        restoring.one("ConfigMap")["data"].items())
+        rehearsal = render(backup, {"backup": {"restoreIfEmpty": True, "readOnly": True}})
+        self.assertEqual(variables(rehearsal.pod)["ETCD_BACKUP_READ_ONLY"], "true")
+        self.assert_refused("backup.readOnly", backup, setting("backup.readOnly", True))
+        password = self.old.all("Secret")["my-etcd"]
+        restored = render(backup, live=[*restoring.objects, password])
+        self.assertEqual(restored.pod, restoring.pod)
+        self.assert_refused("kubectl delete pvc data-my-etcd-4", {"replicaCount": 5},
+                            live=[*restored.objects, claim(4)])
+        render({"replicaCount": 5}, live=[*restored.objects, password, claim(4, "new")])
 
     def test_what_the_cluster_would_not_survive(self):
         for name, value in (("auth.rbac.rootPassword", "another"), ("containerPorts.peer", 2390),
@@ -262,8 +333,7 @@ class BitnamiTest(ChartTest):
         """Renders a chart that has this one in the place of Bitnami's."""
         with tempfile.TemporaryDirectory() as scratch:
             parent = pathlib.Path(scratch)
-            (parent / "charts").mkdir()
-            (parent / "charts/etcdd").symlink_to(helm.CHART)
+            shutil.copytree(helm.CHART, parent / "charts/etcdd", symlinks=True)
             described, = (command.text for command in page.parse(page.read("docs/helm.md"))
                           if command.text.startswith("dependencies:"))
             (parent / "Chart.yaml").write_text(

@@ -235,9 +235,8 @@ etcdd_e2e_test(NAME version_test TIMEOUT 120)
 # ../chart/
 set(chart ${PROJECT_SOURCE_DIR}/tests/chart)
 etcdd_e2e_test(NAME ${chart}/render_test.py AS chart_render TIMEOUT 1200 LABELS long)
-etcdd_e2e_test(NAME ${chart}/cluster_test.py AS chart_short WITH ShortTest TIMEOUT 1200
-               LABELS docker)
-etcdd_e2e_test(NAME ${chart}/cluster_test.py AS chart_slow WITH WholeTest TIMEOUT 3600 LABELS slow)
+etcdd_e2e_test(NAME ${chart}/pods_test.py AS chart_short TIMEOUT 1200 LABELS docker)
+etcdd_e2e_test(NAME ${chart}/cluster_test.py AS chart_slow TIMEOUT 7200 LABELS slow)
 
 # The long forms; an hour together.
 etcdd_e2e_test(NAME chaos_test AS chaos_slow WITH --slow TIMEOUT 3600 LABELS slow)
@@ -245,6 +244,8 @@ etcdd_e2e_test(NAME doctor_disaster_test AS doctor_disaster_slow WITH --seeds 10
   LABELS slow)
 etcdd_e2e_test(NAME doctor_quiet_test TIMEOUT 1200 LABELS slow)
 etcdd_e2e_test(NAME doctor_faults_test AS doctor_faults_slow WITH --slow TIMEOUT 1800 LABELS slow)
+etcdd_e2e_test(NAME kubernetes_page_test AS kubernetes_page_slow WITH FromEtcd370Test TIMEOUT 1800
+               LABELS slow)
 etcdd_e2e_test(NAME live_change_test AS live_change_slow WITH --slow TIMEOUT 900 LABELS slow)
 etcdd_e2e_test(NAME memory_capacity_test AS memory_capacity_slow WITH 512 2048 TIMEOUT 1800
                LABELS slow)

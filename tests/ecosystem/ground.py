@@ -72,9 +72,9 @@ def _go(name, *command, module="go", package=None):
     return path
 
 
-def go_program(name, **place):
+def go_program(name, *flags, **place):
     """The program in go/NAME, or in the `package` of another `module` of this folder."""
-    return _go(name, "build", **place)
+    return _go(name, "build", *flags, **place)
 
 
 def go_test_program(name):

@@ -1,12 +1,14 @@
 """A real kube-apiserver and kube-controller-manager on loopback, without nodes."""
 
 import base64
+import contextlib
 import functools
 import http.client
 import json
 import os
 import ssl
 import subprocess
+import threading
 
 import ground
 
@@ -17,12 +19,16 @@ _TOKEN = "admin-token"
 _CONTROLLERS = ("namespace,garbagecollector,deployment,replicaset,serviceaccount,"
                 "root-ca-cert-publisher,endpoint,endpointslice,persistentvolume-binder,"
                 "pvc-protection,pv-protection")
+_PACKAGES = {"informer": "./informer", "coredns": "./coredns", "helm": "helm.sh/helm/v4/cmd/helm"}
 
 
 @functools.cache
 def program(name):
-    package = "./informer" if name == "informer" else f"k8s.io/kubernetes/cmd/{name}"
-    return ground.go_program(name, module="control_plane", package=package)
+    # Without optimisation they compile sooner. Helm checks the API server's version.
+    return ground.go_program(
+        name, "-gcflags=k8s.io/...=-N -l -dwarf=false",
+        "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v1.37.2",
+        module="control_plane", package=_PACKAGES.get(name, f"k8s.io/kubernetes/cmd/{name}"))
 
 
 class ControlPlane:
@@ -36,15 +42,18 @@ class ControlPlane:
         authority = certificates.Authority(folder)
         self._ca = authority.ca
         self._cert, self._key = authority.issue("server")
-        self._connection = http.client.HTTPSConnection(
-            "127.0.0.1", self._port, timeout=60,
-            context=ssl.create_default_context(cafile=self._ca))
+        self._connection = self._connect(60)
+        self._lock = threading.Lock()  # of the connection
         self.kubeconfig = self._write("kubeconfig", json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "it",
             "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
             "users": [{"name": "it", "user": {"token": _TOKEN}}],
             "clusters": [{"name": "it", "cluster": {"server": f"https://127.0.0.1:{self._port}",
                                                     "certificate-authority": self._ca}}]}))
+
+    def _connect(self, timeout):
+        return http.client.HTTPSConnection("127.0.0.1", self._port, timeout=timeout,
+                                           context=ssl.create_default_context(cafile=self._ca))
 
     def _write(self, name, text):
         path = os.path.join(self._folder, name)
@@ -77,10 +86,13 @@ class ControlPlane:
             f"--service-account-signing-key-file={self._key}",
             f"--encryption-provider-config={encryption}")
 
-    def launch_controllers(self):
+    def launch_controllers(self, controllers=_CONTROLLERS):
         self._launch("kube-controller-manager", f"--kubeconfig={self.kubeconfig}",
                      "--secure-port=0", "--leader-elect=false", f"--root-ca-file={self._ca}",
-                     f"--controllers={_CONTROLLERS}", "--kube-api-qps=500", "--kube-api-burst=500")
+                     f"--controllers={controllers}", "--kube-api-qps=500", "--kube-api-burst=500")
+
+    def launch_dns(self, corefile):
+        self._launch("coredns", "-conf", self._write("Corefile", corefile))
 
     def stop_controllers(self):
         self._end("kube-controller-manager")
@@ -97,16 +109,35 @@ class ControlPlane:
 
     def request(self, method, path, body=None):
         """(status, text); the status is 0 if the API server does not answer."""
-        for name, process in self._processes.items():
+        for name, process in list(self._processes.items()):
             assert process.poll() is None, f"{name} has ended:\n{self._log(name)[-3000:]}"
-        try:
-            self._connection.request(method, path, body and json.dumps(body), {
-                "Authorization": f"Bearer {_TOKEN}", "Content-Type": "application/json"})
-            reply = self._connection.getresponse()
-            return reply.status, reply.read().decode()
-        except OSError as error:
-            self._connection.close()
-            return 0, str(error)
+        form = "merge-patch+json" if method == "PATCH" else "json"
+        with self._lock:
+            try:
+                self._connection.request(method, path, body and json.dumps(body), {
+                    "Authorization": f"Bearer {_TOKEN}", "Content-Type": f"application/{form}"})
+                reply = self._connection.getresponse()
+                return reply.status, reply.read().decode()
+            except OSError as error:
+                self._connection.close()
+                return 0, str(error)
+
+    def mirror(self, path):
+        """The objects of a collection by UID. A thread updates them until the API server ends."""
+        objects, connection = {}, self._connect(None)
+        connection.request("GET", f"{path}?watch=true&timeoutSeconds=86400",
+                           headers={"Authorization": f"Bearer {_TOKEN}"})
+
+        def follow():
+            with contextlib.closing(connection), contextlib.suppress(http.client.IncompleteRead):
+                for event in map(json.loads, connection.getresponse()):
+                    uid = event["object"]["metadata"]["uid"]
+                    if event["type"] == "DELETED":
+                        del objects[uid]
+                    else:
+                        objects[uid] = event["object"]
+        threading.Thread(target=follow, daemon=True).start()
+        return objects
 
     def call(self, method, path, body=None):
         status, text = self.request(method, path, body)

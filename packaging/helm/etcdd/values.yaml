@@ -54,8 +54,16 @@ auth:
       filename: jwt-token.pem
       # Empty: the key in the live Secret, or a new one. Set it for `helm template`.
       existingSecret: ""
+  # Mutual TLS between the members, from one secret. It cannot change after the installation.
+  peerSecret:
+    # null: as in the live release; true with existingSecret; true when `helm install` makes a new
+    # cluster without auth.peer.secureTransport and auth.join.existingSecret; otherwise false.
+    enabled: null
+    # Empty: the secret in the live Secret, or a random one. Set it for `helm template`.
+    existingSecret: ""
+    existingSecretKey: peer-secret
   # An empty member needs this secret to join, if authentication is on or the peer port has TLS.
-  # A peer port that checks client certificates needs none.
+  # A peer port that has peerSecret or checks client certificates needs none.
   join:
     # Empty: the secret in the live Secret, or a random one. Set it for `helm template`.
     existingSecret: ""
@@ -70,7 +78,7 @@ auth:
     # Each of these two makes the port demand a certificate. The CA's file is ca.crt by default.
     enableAuthentication: false
     caFilename: ""
-  # As auth.client. secureTransport cannot change after the installation.
+  # As auth.client, instead of peerSecret. secureTransport cannot change after the installation.
   peer:
     secureTransport: false
     useAutoTLS: false
@@ -105,6 +113,10 @@ backup:
   # If all members are empty, they restore the newest state. Otherwise they wait for an operator.
   # `replicaCount` cannot change while this is on.
   restoreIfEmpty: false
+  # With restoreIfEmpty: the timeline to restore, as `etcddutl backup list` names it.
+  restoreTimeline: ""
+  # With restoreIfEmpty: uploads nothing, for a release that rehearses another's restore.
+  readOnly: false
 
 persistence:
   enabled: true
@@ -169,6 +181,8 @@ customLivenessProbe: {}
 customReadinessProbe: {}
 lifecycleHooks: {}
 terminationGracePeriodSeconds: 30
+# The pause after each pod of a rollout. It must cover the time for which DNS caches an address.
+minReadySeconds: 30
 updateStrategy:
   type: RollingUpdate
 

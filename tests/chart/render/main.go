@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"log"
-	"log/slog"
 	"os"
 	"strings"
 
@@ -39,7 +38,7 @@ type request struct {
 	Values                    map[string]any
 	Upgrade, Lint             bool
 	APIVersions               []string
-	// What `lookup` finds.
+	// What `lookup` finds. Nil: there is no API server, as under `helm template`.
 	Live liveObjects
 }
 
@@ -62,23 +61,25 @@ func (live liveObjects) GetClientFor(apiVersion, kind string) (
 	return client{live: live, apiVersion: apiVersion, kind: kind}, true, nil
 }
 
-// client answers Get. Any other call panics.
+// client answers Get and List. Any other call panics.
 type client struct {
 	dynamic.ResourceInterface
-	live                        liveObjects
-	apiVersion, kind, namespace string
+	live             liveObjects
+	apiVersion, kind string
 }
 
-func (c client) Namespace(namespace string) dynamic.ResourceInterface {
-	c.namespace = namespace
-	return c
+func (c client) Namespace(string) dynamic.ResourceInterface { return c }
+
+// The chart reads no items of a list.
+func (c client) List(context.Context, metav1.ListOptions) (*unstructured.UnstructuredList, error) {
+	return &unstructured.UnstructuredList{}, nil
 }
 
 func (c client) Get(_ context.Context, name string, _ metav1.GetOptions, _ ...string) (
 	*unstructured.Unstructured, error) {
 	for _, object := range c.live {
 		if object.GetAPIVersion() == c.apiVersion && object.GetKind() == c.kind &&
-			object.GetNamespace() == c.namespace && object.GetName() == name {
+			object.GetName() == name {
 			return object.DeepCopy(), nil
 		}
 	}
@@ -101,6 +102,9 @@ func render(asked request) (map[string]string, error) {
 	values, err := commonutil.ToRenderValues(chart, asked.Values, release, capabilities)
 	if err != nil {
 		return nil, err
+	}
+	if asked.Live == nil {
+		return engine.Render(chart, values)
 	}
 	return engine.RenderWithClientProvider(chart, values, asked.Live)
 }
@@ -178,8 +182,6 @@ func answer(asked request) (r reply) {
 }
 
 func main() {
-	// Helm reports each symbolic link in a chart.
-	slog.SetLogLoggerLevel(slog.LevelWarn)
 	var asked request
 	if err := json.NewDecoder(os.Stdin).Decode(&asked); err != nil {
 		log.Fatal(err)

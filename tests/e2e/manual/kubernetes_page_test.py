@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""The commands of docs/kubernetes.md take the static pods of kubeadm to etcdd and back."""
+"""The commands of docs/kubernetes.md take the static pods of kubeadm to etcdd and back.
+FromEtcd370Test runs only if it is named: CI does not build its releases of etcd."""
 
 import datetime
 import json
 import shutil
 import string
+import sys
 import tempfile
 
 import yaml
@@ -20,10 +22,9 @@ OTHER_PODS = "kube-apiserver", "kube-controller-manager", "kube-scheduler"
 KEY = "namespace"
 
 
-class KubernetesPageTest(reader.PageTest):
+class NodesTest(reader.PageTest):
     page = "docs/kubernetes.md"
-    not_run = {"make image": "image_test runs the image", "docker ": "needs a registry"}
-    etcd_release = "3.6.4"
+    etcd_image = ETCD_IMAGE
 
     def setUp(self):
         super().setUp()
@@ -35,20 +36,21 @@ class KubernetesPageTest(reader.PageTest):
                 authority.issue(name, f"IP:127.0.0.1,IP:{node.ip}")
             shutil.copytree(authority.folder, node.path("/etc/kubernetes/pki/etcd"))
             self.fill_registry(node)
-            self.write_manifests(node, ETCD_IMAGE, self.nodes)
+            self.write_manifests(node, self.etcd_image, self.nodes)
             node.start("kubelet")
         self.follow(self.below("Prepare a shell on each node"), *self.nodes)
         self.await_all(None)
         self.nodes[0].insist(f"etcdctl put {KEY} first")
         # As after `kubeadm upgrade`, the manifest of a member with data names no other member.
-        self.write_manifests(self.nodes[0], ETCD_IMAGE, self.nodes[:1], "/etc/kubernetes/upgraded")
+        self.write_manifests(self.nodes[0], self.etcd_image, self.nodes[:1],
+                             "/etc/kubernetes/upgraded")
         self.nodes[0].do("old=$(crictl ps -q --name etcd); mv upgraded/etcd.yaml manifests/; "
                          "while [ -e /proc/$old ]; do sleep 0.1; done")
         self.await_all("first")
 
     def fill_registry(self, node):
         programs = self.programs()
-        images = {ETCD_IMAGE: {name: programs[name] for name in ("etcd", "etcdctl", "etcdutl")},
+        images = {**self.etcd_images(),
                   # The image has Debian's etcdctl.
                   self.image: {"etcd": programs["etcdd"], "etcddutl": programs["etcddutl"],
                                "etcdctl": member.installed("etcdctl") or programs["etcdctl"]},
@@ -82,6 +84,35 @@ class KubernetesPageTest(reader.PageTest):
         for node in self.nodes:
             self.follow(self.below("Migrate to etcdd")[:-1], node)
         self.await_all("first", "etcdd")
+
+
+class FromEtcd370Test(NodesTest):
+    etcd_image = "registry.k8s.io/etcd:3.7.0-0"
+
+    @staticmethod
+    def etcd_images():
+        return {f"registry.k8s.io/etcd:{release}-0": {"etcd": reader.built(release, "etcd")}
+                for release in ("3.7.0", "3.7.1")}
+
+    def test_an_upgrade_and_the_migration(self):
+        self.assertIn("first upgrade it to 3.7.1", self.nodes[0].run("migrate")[1])
+        for node in self.nodes:
+            self.follow(self.below("Upgrade etcd first"), node)
+        steps = self.below("Migrate to etcdd")
+        for step in steps:
+            step.printed = [line.replace("3.6.4", "3.7.1") for line in step.printed]
+        self.change_to_etcdd()
+
+
+class KubernetesPageTest(NodesTest):
+    not_run = {"make image": "image_test runs the image", "docker ": "needs a registry",
+               **dict.fromkeys(("etcdctl alarm list", "crictl pull registry.", "sed 's|/etcd:",
+                                "etcdctl endpoint status"), "FromEtcd370Test runs it")}
+    etcd_release = "3.6.4"
+
+    def etcd_images(self):
+        programs = self.programs()
+        return {ETCD_IMAGE: {name: programs[name] for name in ("etcd", "etcdctl", "etcdutl")}}
 
     def test_there_and_back_member_by_member(self):
         self.change_to_etcdd()
@@ -170,4 +201,9 @@ class KubernetesPageTest(reader.PageTest):
 
 
 if __name__ == "__main__":
-    reader.main(KubernetesPageTest)
+    if sys.argv[1:] == ["FromEtcd370Test"]:
+        FromEtcd370Test.etcd_images()  # builds them while there is a network
+        reader.main(FromEtcd370Test)
+    else:
+        del FromEtcd370Test
+        reader.main(KubernetesPageTest)

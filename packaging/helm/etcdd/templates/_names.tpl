@@ -24,6 +24,7 @@
 {{- $values := (first .).Values }}
 {{- $port := index . 1 }}
 {{- $scheme := ternary "https" "http" (get $values.auth $port).secureTransport }}
+{{- if and (eq $port "peer") (include "etcdd.peerSecret" (first .)) }}{{ $scheme = "https" }}{{ end }}
 {{- printf "%s://%s:%d" $scheme (last .) (get $values.containerPorts $port | int) }}
 {{- end }}
 

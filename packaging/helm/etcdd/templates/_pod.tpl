@@ -28,6 +28,11 @@ imagePullSecrets:
 {{- include "etcdd.fields" (list . .Values "priorityClassName" "runtimeClassName" "schedulerName") }}
 {{- end }}
 
+{{/* With --reuse-values, a release of chart 1.0.0 lacks the value. */}}
+{{- define "etcdd.minReadySeconds" -}}
+{{ ternary .Values.minReadySeconds 30 (hasKey .Values "minReadySeconds") | int }}
+{{- end }}
+
 {{- define "etcdd.affinity" -}}
 {{- $selector := dict "matchLabels" (include "etcdd.selector" . | fromYaml) }}
 {{- $term := dict "labelSelector" $selector "topologyKey" "kubernetes.io/hostname" }}
@@ -70,6 +75,9 @@ ETCD_LISTEN_PEER_URLS: {{ include "etcdd.url" (list . "peer" "0.0.0.0") }}
 ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:{{ int $values.containerPorts.metrics }}
 ETCD_ADVERTISE_CLIENT_URLS: {{ include "etcdd.podUrl" (list . "client" "$(MY_POD_NAME)") }}
 ETCD_INITIAL_ADVERTISE_PEER_URLS: {{ include "etcdd.podUrl" (list . "peer" "$(MY_POD_NAME)") }}
+# For `kubectl exec`. With ETCDCTL_* variables, etcdctl would refuse commands that give these flags.
+CLIENT_FLAGS: --endpoints={{ include "etcdd.podUrl" (list . "client" "$(MY_POD_NAME)") }}
+{{- range $flag, $value := include "etcdd.clientTls" . | fromYaml }} --{{ $flag }}={{ $value }}{{ end }}
 {{- if $retention }}
 ETCD_AUTO_COMPACTION_MODE: {{ $values.autoCompactionMode | default "periodic" }}
 ETCD_AUTO_COMPACTION_RETENTION: {{ toJson $retention | trimAll "\"" | quote }}
@@ -87,6 +95,9 @@ ETCD_ROOT_PASSWORD_FILE: /opt/bitnami/etcd/secrets/password
 {{- $key := print "/opt/bitnami/etcd/certs/token/" .privateKey.filename }}
 ETCD_AUTH_TOKEN: jwt,priv-key={{ $key }},sign-method={{ .signMethod }},ttl={{ .ttl }}
 {{- end }}
+{{- end }}
+{{- with include "etcdd.peerSecret" . | fromYaml }}
+ETCD_PEER_TLS_SECRET_FILE: /etc/etcdd/peer/{{ .key }}
 {{- end }}
 {{- if include "etcdd.joinSecret" . }}
 ETCD_JOIN_SECRET_FILE: /etc/etcdd/join/{{ $values.auth.join.existingSecretKey }}
@@ -115,6 +126,9 @@ ETCD_JOIN_SECRET_FILE: /etc/etcdd/join/{{ $values.auth.join.existingSecretKey }}
 {{- if or .url .existingClaim }}
 ETCD_BACKUP_URL: {{ .url | default (print "file:///backups/" (include "etcdd.fullname" $)) | quote }}
 ETCD_BACKUP_RETENTION: {{ quote .retention }}
+{{- if .readOnly }}
+ETCD_BACKUP_READ_ONLY: "true"
+{{- end }}
 {{- if .keySecret }}
 ETCD_BACKUP_KEY_FILE: /etc/etcdd/backup/{{ .keySecretKey }}
 {{- end }}
@@ -133,6 +147,9 @@ etcd-secrets:
 {{- end }}
 {{- with include "etcdd.tokenSecret" . }}
 etcd-jwt-token: {secret: {{ quote . }}, folder: /opt/bitnami/etcd/certs/token}
+{{- end }}
+{{- with include "etcdd.peerSecret" . | fromYaml }}
+etcd-peer-secret: {secret: {{ quote .name }}, folder: /etc/etcdd/peer}
 {{- end }}
 {{- with include "etcdd.joinSecret" . }}
 etcd-join-secret: {secret: {{ quote . }}, folder: /etc/etcdd/join}

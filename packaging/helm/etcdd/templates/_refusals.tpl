@@ -51,7 +51,8 @@
 - image.repository: {{ $image.repository }} is etcd. Set image.repository and image.tag to etcdd's.
 {{- end }}
 {{- $own := "NAME|DATA_DIR|CONFIG_FILE|INITIAL_.*|LISTEN_(CLIENT|PEER|METRICS)_URLS" }}
-{{- $own = print $own "|ROOT_PASSWORD(_FILE)?|JOIN_SECRET_FILE|BACKUP_RESTORE_IF_EMPTY" }}
+{{- $own = print $own "|ROOT_PASSWORD(_FILE)?|(JOIN|PEER_TLS)_SECRET_FILE" }}
+{{- $own = print $own "|BACKUP_RESTORE_(IF_EMPTY|TIMELINE)" }}
 {{- $foreign := "CFG_.*|ON_K8S|START_FROM_SNAPSHOT|DISASTER_RECOVERY|FORCE_NEW_CLUSTER" }}
 {{- range include "etcdd.render" (list . $values.extraEnvVars) | fromYamlArray }}
 {{- if eq .name "ETCD_INITIAL_ELECTION_TICK_ADVANCE" }}
@@ -90,6 +91,13 @@
 - {{ $name }}.secureTransport: TLS would be off. Set auth.{{ $name }}.secureTransport.
 {{- end }}
 {{- end }}
+{{- if include "etcdd.peerSecret" . }}
+{{- if include "etcdd.tls" (list . "peer") }}
+- auth.peer.secureTransport: peers use either certificates or auth.peerSecret, not both.
+{{- end }}
+{{- else if ($values.auth.peerSecret).existingSecret }}
+- auth.peerSecret.existingSecret: it has no effect while auth.peerSecret.enabled is false.
+{{- end }}
 {{- $token := $values.auth.token }}
 {{- if and (include "etcdd.tokenSecret" .) (not $token.privateKey.existingSecret) }}
 {{- if not (regexMatch "^([RP]S(256|384|512)|ES256)$" $token.signMethod) }}
@@ -99,6 +107,12 @@
 {{- with $values.backup }}
 {{- if and .url .existingClaim }}
 - backup.url: set it or backup.existingClaim, not both.
+{{- end }}
+{{- if and .readOnly (not .restoreIfEmpty) }}
+- backup.readOnly: it needs backup.restoreIfEmpty. Keep both on for a rehearsal.
+{{- end }}
+{{- if and .restoreTimeline (not .restoreIfEmpty) }}
+- backup.restoreTimeline: it needs backup.restoreIfEmpty. Set it to "" after the restore.
 {{- end }}
 {{- range $key := list "restoreIfEmpty" "keySecret" "credentialsSecret" }}
 {{- if and (get $values.backup $key) (not (or $values.backup.url $values.backup.existingClaim)) }}
@@ -136,7 +150,18 @@
   cannot change the password: run `etcdctl user passwd root`, and edit the Secret first.
 {{- end }}
 {{- end }}
-{{- with include "etcdd.live" . | fromYaml }}
+{{- $live := include "etcdd.live" . | fromYaml }}
+{{- $stored := include "etcdd.liveSecret" (list . "-peer-secret" "peer-secret") }}
+{{- if and (include "etcdd.peerSecret" .) (not $stored) (not ($values.auth.peerSecret).existingSecret) }}
+{{- if $live.peerSecret }}
+- auth.peerSecret.existingSecret: the members have a peer secret, and a new random one would not
+  fit. Name a Secret that holds it. A running pod has it in /etc/etcdd/peer.
+{{- else if and (not $live) (include "etcdd.hasClaims" .) }}
+- auth.peerSecret.enabled: the volumes exist, and their peer URLs cannot change. Set it to false. If
+  they are empty or had a peer secret, set auth.peerSecret.existingSecret instead.
+{{- end }}
+{{- end }}
+{{- with $live }}
 {{- $resizes := ne (int .replicas) (int $values.replicaCount) }}
 {{- if .removesMembers }}
 - removeMemberOnContainerTermination: the live pods remove their member when they stop. First
@@ -151,7 +176,35 @@
 {{- end }}
 {{- if ne .peerUrl (include "etcdd.podUrl" (list $ "peer" "$(MY_POD_NAME)")) }}
 - auth.peer.secureTransport, containerPorts.peer, clusterDomain: the peer URLs cannot change. The
-  live ones are {{ .peerUrl }}.
+  live ones are {{ .peerUrl }}. auth.peerSecret changes them too. To correct an installation that
+  never ran, uninstall it first.
+{{- else if ne .peerSecret (not (empty (include "etcdd.peerSecret" $))) }}
+{{- if not (and .peerAutoTls $values.auth.peer.secureTransport $values.auth.peer.useAutoTLS) }}
+- auth.peerSecret: old and new pods would refuse each other. It can change only while the peers
+  have auth.peer.useAutoTLS.
+{{- end }}
+{{- else if and .rolling .peerSecret .peerAutoTls (not $values.auth.peer.secureTransport) }}
+- auth.peer.secureTransport: some pods may lack the peer secret. Wait until the rollout has ended.
+{{- end }}
+{{- /* Kubernetes would refuse these too, but only after the Job has resized the cluster. */}}
+{{- $claims := include "etcdd.claimTemplates" $ | fromYamlArray }}
+{{- $settings := include "etcdd.claimSettings" $claims }}
+{{- if or (ne (include "etcdd.claimSizes" .claimTemplates) (include "etcdd.claimSizes" $claims))
+    (and $resizes (ne (include "etcdd.claimSettings" .claimTemplates) $settings)) }}
+- persistence, extraVolumeClaimTemplates: a StatefulSet's claim templates cannot change. For another
+  persistence.size, expand each claim, run
+  `kubectl delete statefulset {{ include "etcdd.fullname" $ }} --cascade=orphan`, and upgrade again.
+{{- end }}
+{{- if and $resizes (ne (toYaml .selector) (include "etcdd.selector" $)) }}
+- nameOverride, podLabels, commonLabels, componentInSelector: the selector cannot change.
+{{- end }}
+{{- with $stale := and $resizes .claimsBeforeRestore }}
+{{- range until (int $values.replicaCount) }}
+{{- if has (include "etcdd.liveClaim" (list $ .)) (splitList "," $stale) }}
+- replicaCount: a member cannot join with data from before the restore. Copy that data if you need
+  it, and run `kubectl delete pvc data-{{ include "etcdd.fullname" $ }}-{{ . }}`.
+{{- end }}
+{{- end }}
 {{- end }}
 {{- if and .hasPassword (include "etcdd.authenticates" $) }}
 {{- if not (or $password $rbac.rootPassword $rbac.existingSecret) }}

@@ -28,15 +28,49 @@ key: {{ and $existing $rbac.existingSecretPasswordKey | default "etcd-root-passw
 {{- end }}
 {{- end }}
 
+{{/* The name and key of the Secret from which members derive peer TLS, if they do. */}}
+{{- define "etcdd.peerSecret" -}}
+{{- if include "etcdd.once" (list . "etcdd.usesPeerSecret") }}
+{{- $given := .Values.auth.peerSecret | default dict }}
+{{- $existing := include "etcdd.render" (list . $given.existingSecret) -}}
+name: {{ $existing | default (print (include "etcdd.fullname" .) "-peer-secret") | quote }}
+key: {{ and $existing $given.existingSecretKey | default "peer-secret" | quote }}
+{{- end }}
+{{- end }}
+
+{{/*
+Without a value, only a cluster that is known to be new gets the secret: it changes the peer URLs.
+Values that name a join secret are made for `helm template`, and must mean the same without it.
+*/}}
+{{- define "etcdd.usesPeerSecret" -}}
+{{- $auth := .Values.auth }}
+{{- $live := include "etcdd.live" . | fromYaml }}
+{{- $uses := false }}
+{{- if kindIs "bool" ($auth.peerSecret).enabled }}
+{{- $uses = $auth.peerSecret.enabled }}
+{{- else if ($auth.peerSecret).existingSecret }}
+{{- $uses = true }}
+{{- else if $live }}
+{{- $uses = $live.peerSecret }}
+{{- else if or $auth.peer.secureTransport $auth.join.existingSecret }}
+{{- else if include "etcdd.liveSecret" (list . "-peer-secret" "peer-secret") }}
+{{- $uses = true }}
+{{- else if and .Release.IsInstall (include "etcdd.once" (list . "etcdd.canLookUp")) }}
+{{- $uses = not (include "etcdd.hasClaims" .) }}
+{{- end }}
+{{- if $uses }}true{{ end }}
+{{- end }}
+
 {{/* The name of the Secret with the join secret, if there is one. */}}
 {{- define "etcdd.joinSecret" -}}
 {{- $join := .Values.auth.join }}
 {{- $peer := .Values.auth.peer }}
 {{- $needed := or (include "etcdd.hasPassword" .) $peer.secureTransport }}
+{{- $verified := or $peer.enableAuthentication (include "etcdd.peerSecret" .) }}
 {{- $live := include "etcdd.liveSecret" (list . "-join" $join.existingSecretKey) }}
 {{- if $join.existingSecret }}
 {{- include "etcdd.render" (list . $join.existingSecret) }}
-{{- else if or $live (and $needed (not $peer.enableAuthentication)) }}
+{{- else if or $live (and $needed (not $verified)) }}
 {{- include "etcdd.fullname" . }}-join
 {{- end }}
 {{- end }}
@@ -60,6 +94,19 @@ secret: {{ include "etcdd.fullname" $root }}-{{ last . }}-tls
 cert: {{ $folder }}/tls.crt
 key: {{ $folder }}/tls.key
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* etcdctl's TLS flags for the client port, as a map. */}}
+{{- define "etcdd.clientTls" -}}
+{{- $tls := include "etcdd.tls" (list . "client") | fromYaml }}
+{{- if or $tls.issued $tls.demandsCertificate }}
+cacert: {{ $tls.ca }}
+cert: {{ $tls.cert }}
+key: {{ $tls.key }}
+{{- else if .Values.auth.client.secureTransport }}
+# The values name no CA.
+insecure-skip-tls-verify: true
 {{- end }}
 {{- end }}
 

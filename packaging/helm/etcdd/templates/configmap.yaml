@@ -5,3 +5,6 @@ kind: ConfigMap
 data:
   ETCD_INITIAL_CLUSTER: {{ include "etcdd.members" . | quote }}
   ETCD_BACKUP_RESTORE_IF_EMPTY: {{ quote .Values.backup.restoreIfEmpty }}
+  {{- with .Values.backup.restoreTimeline }}
+  ETCD_BACKUP_RESTORE_TIMELINE: {{ quote . }}
+  {{- end }}

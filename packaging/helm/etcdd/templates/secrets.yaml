@@ -1,19 +1,45 @@
-{{- $auth := .Values.auth }}
-{{- if and (include "etcdd.hasPassword" .) (not $auth.rbac.existingSecret) }}
-{{- $given := $auth.rbac.rootPassword | default "" | b64enc }}
-{{- $known := $given | default (include "etcdd.liveSecret" (list . "" "etcd-root-password")) }}
-{{- /* The password is in the volumes, which outlast `helm uninstall`. */}}
-{{- $keep := dict "helm.sh/resource-policy" "keep" }}
+{{- /*
+(list $ SUFFIX KEY GIVEN RANDOM ADVICE): a Secret that the operator may edit. It outlasts
+`helm uninstall`, as the volumes do. A rollback would undo the edit if a revision listed the Secret,
+so a hook creates it once. A Secret of another chart is listed until it has the policy `keep`:
+otherwise Helm would delete it.
+*/}}
+{{- define "etcdd.lastingSecret" }}
+{{- $root := first . }}
+{{- $name := print (include "etcdd.fullname" $root) (index . 1) }}
+{{- $key := index . 2 }}
+{{- $live := lookup "v1" "Secret" $root.Release.Namespace $name }}
+{{- $stored := dig "data" $key "" $live }}
+{{- $policy := dig "metadata" "annotations" "helm.sh/resource-policy" "" $live }}
+{{- if not (and $stored (eq $policy "keep")) }}
+{{- $known := index . 3 | default "" | b64enc | default $stored }}
+{{- $annotations := dict "helm.sh/resource-policy" "keep" }}
+{{- if and (not $live) (include "etcdd.once" (list $root "etcdd.canLookUp")) }}
+{{- $_ := set $annotations "helm.sh/hook" "pre-install,pre-upgrade" }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Secret
-{{ include "etcdd.metadata" (dict "root" . "annotations" $keep) }}
+{{ include "etcdd.metadata" (dict "root" $root "name" $name "annotations" $annotations) }}
 type: Opaque
 data:
   {{- if not $known }}
-  # Random. With `helm template` set auth.rbac.existingSecret, or each run changes it.
+  # Random. With `helm template` set {{ last . }}, or each run changes it.
   {{- end }}
-  etcd-root-password: {{ $known | default (randAlphaNum 32 | b64enc) | quote }}
+  {{ $key }}: {{ $known | default (index . 4 | b64enc) | quote }}
+{{- end }}
+{{- end }}
+
+{{- $auth := .Values.auth }}
+{{- if and (include "etcdd.hasPassword" .) (not $auth.rbac.existingSecret) }}
+{{- include "etcdd.lastingSecret" (list . "" "etcd-root-password" $auth.rbac.rootPassword
+    (randAlphaNum 32) "auth.rbac.existingSecret") }}
+{{- end }}
+
+{{- if and (include "etcdd.peerSecret" .) (not ($auth.peerSecret).existingSecret) }}
+{{- /* It ends with a newline, so that a second secret can be appended. */}}
+{{- include "etcdd.lastingSecret" (list . "-peer-secret" "peer-secret" ""
+    (randAlphaNum 48 | println) "auth.peerSecret.existingSecret") }}
 {{- end }}
 
 {{- if and (include "etcdd.tokenSecret" .) (not $auth.token.privateKey.existingSecret) }}

@@ -4,15 +4,20 @@
 {{- $extraEnv := include "etcdd.render" (list . $values.extraEnvVars) | fromYamlArray }}
 {{- $variables := include "etcdd.variables" . | fromYaml }}
 {{- range $extraEnv }}{{ $_ := unset $variables .name }}{{ end }}
+{{- $annotations := dict }}
+{{- with include "etcdd.claimsBeforeRestore" . }}
+{{- $_ := set $annotations "etcdd/claims-before-restore" . }}
+{{- end }}
 {{- $chown := and $values.volumePermissions.enabled $values.persistence.enabled -}}
 apiVersion: apps/v1
 kind: StatefulSet
-{{ include "etcdd.metadata" (dict "root" .) }}
+{{ include "etcdd.metadata" (dict "root" . "annotations" $annotations) }}
 spec:
   replicas: {{ int $values.replicaCount }}
   serviceName: {{ include "etcdd.headless" . }}
   # No member is ready before a quorum runs.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ include "etcdd.minReadySeconds" . }}
   updateStrategy: {{- toYaml $values.updateStrategy | nindent 4 }}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
@@ -63,6 +68,12 @@ spec:
               valueFrom:
                 configMapKeyRef: {name: {{ include "etcdd.fullname" $ }}-cluster, key: {{ . }}}
             {{- end }}
+            - name: ETCD_BACKUP_RESTORE_TIMELINE
+              valueFrom:
+                configMapKeyRef:
+                  name: {{ include "etcdd.fullname" . }}-cluster
+                  key: ETCD_BACKUP_RESTORE_TIMELINE
+                  optional: true
             {{- if and (include "etcdd.authenticates" .) (not $values.usePasswordFiles) }}
             - name: ETCD_ROOT_PASSWORD
               valueFrom:
@@ -127,22 +138,6 @@ spec:
   persistentVolumeClaimRetentionPolicy: {{- omit . "enabled" | toYaml | nindent 4 }}
   {{- end }}
   {{- end }}
-  {{- if or $values.persistence.enabled $values.extraVolumeClaimTemplates }}
-  volumeClaimTemplates:
-    {{- with $values.persistence }}
-    {{- if .enabled }}
-    - metadata:
-        name: data
-        {{- include "etcdd.fields" (list $ . "annotations" "labels") | indent 8 }}
-      spec:
-        {{- include "etcdd.fields" (list $ . "accessModes" "selector") | indent 8 }}
-        resources:
-          requests: {storage: {{ quote .size }}}
-        {{- $global := $values.global | default dict }}
-        {{- with coalesce $global.storageClass .storageClass $global.defaultStorageClass }}
-        storageClassName: {{ ternary "" . (eq . "-") | quote }}
-        {{- end }}
-    {{- end }}
-    {{- end }}
-    {{- include "etcdd.render" (list . $values.extraVolumeClaimTemplates) | nindent 4 }}
+  {{- with include "etcdd.claimTemplates" . | trim }}
+  volumeClaimTemplates: {{- nindent 4 . }}
   {{- end }}

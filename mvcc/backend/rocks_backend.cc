@@ -399,7 +399,8 @@ class RocksBackend : public Backend {
     absl::Status result = ToStatus("cannot remove the database's garbage", status);
     if (status.IsNoSpace()) {
       result = absl::ResourceExhaustedError(absl::StrCat(
-          "not enough free disk space to remove the database's garbage; make room on the disk of ",
+          "not enough free disk space to remove the database's garbage; free some space on the "
+          "disk of ",
           db_->GetName(), ", or enlarge it"));
     }
     const bool is_repeated = cleanup_waits_.exchange(status.IsNoSpace()) && status.IsNoSpace();
@@ -465,6 +466,8 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   auto file_changes = std::make_shared<FileChanges>(regions, &disk->pace());
   db_options.listeners.insert(db_options.listeners.end(), {space, small_buckets, file_changes});
   db_options.env = env;
+  // The process has one pool. A restore test's flush must not pause on the member's only thread.
+  env->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::HIGH);
   db_options.create_if_missing = !exists;
   bool torn = false;
   if (exists) {

@@ -17,7 +17,7 @@
 namespace etcdd::mvcc {
 namespace {
 
-// With less spare disk space, garbage goes whatever that costs.
+// With less spare disk space, garbage goes although that is expensive.
 constexpr uint64_t kRoomyDiskBytes = 128 << 20;
 // A size above the goal is taken this part below it, so that the next hints have less to do.
 constexpr uint64_t kBelowGoalParts = 8;
@@ -134,7 +134,7 @@ class GarbageRemover {
     // Deletions reach the last level if they overlap nothing, or if a view keeps their records.
     const rocksdb::CompactRangeOptions& options = cleanup_.unseen_up_to == 0 ? merge_ : rewrite_;
     for (const CleanupStep& step : steps) {
-      if (!cleanup_.thorough && !step.pays && !needs_room()) continue;
+      if (!cleanup_.thorough && !step.pays && !(step.may_help && needs_room())) continue;
       if (!Fits(step.written_bytes)) continue;
       if (Compact(parts_.families.key, options, {{step.first, step.last}})) {
         garbage -= step.freed_bytes;
@@ -142,12 +142,20 @@ class GarbageRemover {
     }
   }
 
+  // One of RocksDB's own compactions can move a table down during a step, ahead of its deletions.
+  bool HasDeletionsLeft() {
+    rocksdb::ColumnFamilyMetaData files = CountedFilesOf(parts_.families.key);
+    files.levels.pop_back();
+    return status_.ok() && std::ranges::any_of(TablesOf(files), [&](const auto* table) {
+             return HasUnseenDeletions(*table, cleanup_.key_bucket_end);
+           });
+  }
+
   void CleanOtherBuckets() {
     rocksdb::ColumnFamilyHandle* const family = parts_.families.other;
     if (!Compact(family, merge_, {{"", kBucketsEnd}}) || cleanup_.unseen_up_to == 0) return;
     const auto has_garbage = [&](const rocksdb::SstFileMetaData& table) {
-      return table.smallest_seqno <= cleanup_.unseen_up_to && table.smallestkey <= kBucketsEnd &&
-             table.num_deletions > 0;
+      return HasUnseenDeletions(table, kBucketsEnd);
     };
     Compact(family, rewrite_, RangesOf(CountedFilesOf(family), has_garbage));
     std::vector<TableRange> small =
@@ -182,6 +190,11 @@ class GarbageRemover {
   }
 
  private:
+  bool HasUnseenDeletions(const rocksdb::SstFileMetaData& table, std::string_view end) const {
+    return table.smallest_seqno <= cleanup_.unseen_up_to && table.smallestkey <= end &&
+           table.num_deletions > 0;
+  }
+
   bool GoesOn() const { return status_.ok() || status_.IsNoSpace(); }
   // Returns whether `status` is OK.
   bool Note(const rocksdb::Status& status) {
@@ -319,7 +332,10 @@ class GarbageRemover {
 rocksdb::Status RemoveGarbage(const CleanupParts& parts, const Cleanup& cleanup) {
   GarbageRemover remover(parts, cleanup);
   const bool keys = !cleanup.key_bucket_end.empty();
-  if (keys) remover.DropDeletedRevisions();
+  for (int pass = 0; keys && pass < kStepsInVainMax; ++pass) {
+    remover.DropDeletedRevisions();
+    if (!cleanup.thorough || !remover.HasDeletionsLeft()) break;
+  }
   if (cleanup.other_buckets) remover.CleanOtherBuckets();
   // Only the merged tables tell what of the blob files is garbage.
   if (keys || cleanup.thorough) remover.EmptyBlobFiles();

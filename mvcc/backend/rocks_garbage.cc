@@ -4,11 +4,15 @@
 #include <functional>
 #include <map>
 
+#include "mvcc/backend/rocks_options.h"
+
 namespace etcdd::mvcc {
 namespace {
 
 // While there is room, tables are rewritten once a quarter of them is garbage.
 constexpr uint64_t kWrittenPerFreedMax = 3;
+// Near a limit, once this part of them may be garbage.
+constexpr uint64_t kLeftParts = 50;
 // Each flush can leave a small table that nothing ever overlaps. So many in a region are joined.
 constexpr size_t kRegionTablesMax = 16;
 // Likewise so many small blob files in a run.
@@ -40,6 +44,9 @@ void Estimate(const Tables& tables, const std::map<uint64_t, BlobRun>& runs, uin
   // The deleted records may be just the large ones.
   step->pays = step->pays || kWrittenPerFreedMax * step->freed_bytes >= step->written_bytes ||
                Deleted(blob_bytes, deletions, blobs) >= table_bytes;
+  step->may_help =
+      std::max(step->freed_bytes, deletions * kBlobBytesMin) >= table_bytes / kLeftParts ||
+      Deleted(blob_bytes, deletions, blobs) > 0;
 }
 
 }  // namespace

@@ -18,7 +18,8 @@ struct CleanupStep {
   std::string last;
   uint64_t written_bytes = 0;
   uint64_t freed_bytes = 0;
-  bool pays = false;  // worth its writes although there is room
+  bool pays = false;      // worth its writes although there is room
+  bool may_help = false;  // worth them near a limit
 
   double yield() const {
     return static_cast<double>(freed_bytes) / static_cast<double>(written_bytes + 1);

@@ -45,17 +45,25 @@ bool IsIndexBloated(const StoreState& s, uint64_t key_bytes) {
 }
 
 // The old base, its journal and a new base can hold each name three times, outside of the quota.
-// Where names are much of the quota, that fills the disk, and saves a start little. Between the two
-// shares an index stays but no first one is written.
-constexpr double kNamesShareToBeginIndex = 0.4;
-constexpr double kNamesShareToKeepIndex = 0.5;
-
-bool NamesExceed(double share, const StoreOptions& options, const StoreStats& stats) {
+// Where names are much of the quota, that fills the disk and saves a start little time. But a start
+// without an index needs memory for each record. Both must hold by the factor `margin`.
+bool DoesWithoutIndex(const StoreState& s, const StoreStats& stats, double margin) {
   constexpr uint64_t kStubBytesBesideName = 32;
+  constexpr uint64_t kScanBytesPerRecord = 100;
+  const auto exceeds = [margin](uint64_t more, uint64_t less) {
+    return static_cast<double>(more) > margin * static_cast<double>(less);
+  };
   const uint64_t stubs = stats.key_bytes - stats.index_bytes;
   const uint64_t names = stubs - std::min(stubs, stats.index_keys * kStubBytesBesideName);
-  return static_cast<double>(names) > share * static_cast<double>(options.almost_full_bytes);
+  // Keys share this memory with values, and never get the last quarter.
+  const uint64_t memory = s.options_.resident_bytes_max;
+  const uint64_t spare = memory - std::min(stats.key_bytes, memory / 4 * 3);
+  return exceeds(names, s.options_.almost_full_bytes / 5 * 2) &&
+         exceeds(spare, s.inventory_.records * kScanBytesPerRecord);
 }
+
+// So a store near these bounds does not drop and write its index by turns.
+constexpr double kMarginToDropIndex = 1.25;
 
 }  // namespace
 
@@ -66,9 +74,11 @@ absl::StatusOr<std::unique_ptr<Store>> Store::Open(std::shared_ptr<Backend> back
                                                    LeaseAttacher* leases,
                                                    const StoreOptions& options) {
   auto state = std::make_unique<StoreState>(leases, options);
+  // The keys that a scan finds last may need most of the memory, so values get only a part of it.
+  const uint64_t parts = backend->SizeBytes() > options.full_scan_bytes_max ? 16 : 1;
   ETCDD_ASSIGN_OR_RETURN(auto content,
                          StoreContent::Read(std::move(backend), options.full_scan_bytes_max,
-                                            options.resident_bytes_max));
+                                            options.resident_bytes_max / parts));
   state->Load(content.get());
   return std::unique_ptr<Store>(new Store(std::move(state)));
 }
@@ -287,7 +297,7 @@ void Store::TrimIndex(Batch* batch, bool may_rewrite) {
   // A new base would have the names of the present one, so that has to go first.
   const bool is_stuck = s.journal_.HasBaseAt(s.latest_) || (!may_rewrite && s.journal_.complete());
   if (is_stuck && IsIndexBloated(s, stats().key_bytes)) s.journal_.Drop();
-  if (s.journal_.complete() && NamesExceed(kNamesShareToKeepIndex, s.options_, stats())) {
+  if (s.journal_.complete() && DoesWithoutIndex(s, stats(), kMarginToDropIndex)) {
     s.journal_.Drop();
   }
   s.journal_.DeleteStale(SIZE_MAX, batch);
@@ -304,7 +314,7 @@ std::unique_ptr<IndexWriter> Store::NewIndexWriter() {
   const bool due = s.journal_.complete()
                        ? is_outdated
                        : backend()->SizeBytes() > options.full_scan_bytes_max / 2 &&
-                             !NamesExceed(kNamesShareToBeginIndex, options, stats());
+                             !DoesWithoutIndex(s, stats(), /*margin=*/1);
   if (!due || !knows_sizes()) return nullptr;
   {
     absl::MutexLock lock(&s.mu_);

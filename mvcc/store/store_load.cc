@@ -28,14 +28,17 @@ namespace {
 
 using base::Bytes;
 
+constexpr uint64_t kNoRecord = UINT64_MAX;
+
 // A record of the scan; they stay in revision order.
 struct Loaded {
-  Bytes record;
+  Bytes record;  // empty unless it is the newest of its key
   int64_t main;
   int64_t sub;
   bool tombstone;
   bool resident;
   uint32_t value_bytes = 0;
+  uint64_t previous = kNoRecord;  // of the same key
 };
 
 // What loading takes for each record, beside its bytes. Measured.
@@ -52,7 +55,6 @@ struct SortEntry {
 // The newest loaded record of a key.
 struct NewestOfKey {
   uint32_t hash;           // of the key
-  mutable uint32_t since;  // the key's record before it is so many records back; 0: none is known
   mutable uint64_t index;  // into the loaded records
 };
 
@@ -75,25 +77,26 @@ class ContentLoader {
 
   // Builds the slots in key order. The content gets the live keys with a lease.
   std::vector<KeySlot> Build() {
-    std::vector<SortEntry> order = Sorted();
+    const size_t keys = newest_.size();
+    newest_.clear();
+    newest_.rehash(0);  // frees its memory for what follows
+    std::vector<SortEntry> order = Sorted(keys);
     std::vector<KeySlot> slots;
     slots.reserve(order.size());
     std::vector<KeyRevision> revisions;
-    for (size_t at = 0; at < order.size();) {
+    for (size_t at = 0; at < order.size(); ++at) {
       // In key order the records are scattered: ask for those to come.
       if (at + kFarAhead < order.size()) {
         __builtin_prefetch(&loaded_[order[at + kFarAhead].index]);
         __builtin_prefetch(loaded_[order[at + kNearAhead].index].record.view().data());
       }
-      const std::string_view key = KeyOf(order[at]);
       revisions.clear();
-      size_t end = at;
-      for (; end < order.size() && order[end].head == order[at].head && KeyOf(order[end]) == key;
-           ++end) {
-        const Loaded& loaded = loaded_[order[end].index];
+      for (uint64_t i = order[at].index; i != kNoRecord; i = loaded_[i].previous) {
+        const Loaded& loaded = loaded_[i];
         revisions.push_back({{loaded.main, loaded.sub}, loaded.tombstone, loaded.value_bytes});
       }
-      Loaded& last = loaded_[order[end - 1].index];
+      std::ranges::reverse(revisions);
+      Loaded& last = loaded_[order[at].index];
       content_.stub_bytes += StubHeapBytes(last.record.view());
       if (!last.tombstone) {
         if (last.resident) content_.resident.Add(last.record.view());
@@ -102,7 +105,6 @@ class ContentLoader {
         if (fields->lease != 0) content_.leased.emplace_back(fields->lease, last.record);
       }
       slots.push_back(KeySlot::Make(std::move(last.record), revisions, last.resident));
-      for (; at < end; ++at) loaded_[order[at].index].record = Bytes();
     }
     return slots;
   }
@@ -136,8 +138,8 @@ class ContentLoader {
         loaded.record = MakeStub(split);
         loaded.resident = false;
       }
-      loaded_bytes_ += HeapBytes(loaded.record.size());
     }
+    loaded_bytes_ += HeapBytes(loaded.record.size());
     const std::string_view added = RecordKey(loaded.record.view());
     if (loaded_.empty()) {
       shared_prefix_ = added.size();
@@ -148,27 +150,19 @@ class ContentLoader {
     }
     loaded_.push_back(std::move(loaded));
     const auto hash = static_cast<uint32_t>(absl::HashOf(added));
-    const auto [newest, is_first] = newest_.insert({hash, 0, loaded_.size() - 1});
+    const auto [newest, is_first] = newest_.insert({hash, loaded_.size() - 1});
     if (!is_first) Supersede(*newest, loaded_.size() - 1);
     if (loaded_bytes_ + kBytesPerLoaded * loaded_.size() <= room_bytes_) return absl::OkStatus();
     return absl::ResourceExhaustedError("mvcc: no memory to load the keys");
   }
 
-  // Of a record that is not the last one of its key only key and revision are needed. A store with
+  // Of a record that is not the last one of its key only the revision is needed. A store with
   // a long history would otherwise take a multiple of its memory while it is loaded.
-  // All such records of a key share one copy of it.
   void Supersede(const NewestOfKey& newest, uint64_t index) {
     Bytes& record = loaded_[newest.index].record;
     loaded_bytes_ -= HeapBytes(record.size());
-    if (newest.since != 0) {
-      record = loaded_[newest.index - newest.since].record;
-    } else {
-      record = EncodeRecord({.key = RecordKey(record.view())});
-      loaded_bytes_ += HeapBytes(record.size());
-    }
-    const uint64_t since = index - newest.index;
-    newest.since = since <= UINT32_MAX ? static_cast<uint32_t>(since) : 0;
-    newest.index = index;
+    record = Bytes();
+    loaded_[index].previous = std::exchange(newest.index, index);
   }
 
   struct HashOfKey {
@@ -186,16 +180,18 @@ class ContentLoader {
     return RecordKey(loaded_[entry.index].record.view());
   }
 
-  std::vector<SortEntry> Sorted() const {
-    std::vector<SortEntry> order(loaded_.size());
-    for (size_t i = 0; i < order.size(); ++i) {
-      order[i] = {KeyHead<uint64_t>(RecordKey(loaded_[i].record.view()), shared_prefix_), i};
+  std::vector<SortEntry> Sorted(size_t keys) const {
+    std::vector<SortEntry> order;
+    order.reserve(keys);
+    for (size_t i = 0; i < loaded_.size(); ++i) {
+      const std::string_view record = loaded_[i].record.view();
+      if (record.empty()) continue;
+      order.push_back({KeyHead<uint64_t>(RecordKey(record), shared_prefix_), i});
     }
     if (ascending_) return order;
     std::sort(order.begin(), order.end(), [this](const SortEntry& a, const SortEntry& b) {
       if (a.head != b.head) return a.head < b.head;
-      const int keys = KeyOf(a).compare(KeyOf(b));
-      return keys != 0 ? keys < 0 : a.index < b.index;
+      return KeyOf(a) < KeyOf(b);
     });
     return order;
   }

@@ -69,6 +69,14 @@ class AgeingTest(AgeingCase):
         self.defragment(self.oldest)
         self.assertLess(sum(database_files(self.oldest).values()), 2 * self.quota)
 
+    def test_a_start_without_an_index_fits_the_memory_of_running(self):
+        self.begin(Load(20, 16, share=0), 120 * MIB, 160 * MIB, size=1)
+        self.write((b"/large/%d" % number, bytes(100_000)) for number in range(500))
+        names = [self.name(b"/long/", 1900) for _ in range(28_000)]
+        self.write((name, b"v") for name in 2 * names)
+        self.restart(self.oldest)
+        self.assertEqual(self.patiently(self.kv.get, names[-1]).count, 1)
+
     def test_a_nearly_full_disk_stops_no_member(self):
         self.begin(Load(20, 3000), 64 * MIB, 256 * MIB)
         self.disk_is_nearly_full()
@@ -104,7 +112,8 @@ class AgeingTest(AgeingCase):
             self.move_wal_away(self.oldest)
             before = self.kv.status().dbSize
             with self.disk_with(self.oldest, 18 * MIB):
-                self.delete_keys([self.keys.pop(0)])
+                self.delete_keys(self.keys[::20])
+                del self.keys[::20]
                 for number in range(40):
                     self.write((b"hot%d" % n, self.rng.randbytes(hot_bytes))
                                for n in range(800_000 // hot_bytes))

@@ -73,29 +73,35 @@ std::vector<TableRange> RangesOf(const rocksdb::ColumnFamilyMetaData& family,
   return ranges;
 }
 
-// Empties the blob files from `first_file` to `last_file` of one run.
+// Empties the oldest blob files of one region.
 struct BlobStep {
-  uint64_t first_file = 0;
-  uint64_t last_file = 0;
+  std::set<uint64_t> files;
   uint64_t written_bytes = 0;
-  double yield = 0;  // together with the run's later steps
+  double yield = 0;  // together with the region's later steps
 };
 
 // The step with the best yield. `must` is as for BlobFilesToEmpty.
-std::optional<BlobStep> BestBlobStep(const std::map<uint64_t, BlobRun>& runs, bool must,
-                                     uint64_t bytes_max) {
-  std::optional<BlobStep> best;
+std::optional<BlobStep> BestBlobStep(const std::map<uint64_t, BlobRun>& runs,
+                                     const RegionEnds& ends, bool must, uint64_t bytes_max) {
+  // A step for each run would never catch up: its flushes begin new runs.
+  std::map<size_t, BlobRun> by_region;
   for (const auto& [number, run] : runs) {
+    BlobRun& joined = by_region[RegionOf(ends, run.tables.front()->largestkey)];
+    joined.tables.insert(joined.tables.end(), run.tables.begin(), run.tables.end());
+    joined.files.insert(joined.files.end(), run.files.begin(), run.files.end());
+  }
+  std::optional<BlobStep> best;
+  for (const auto& [region, run] : by_region) {
     CleanupStep all;
     for (const rocksdb::SstFileMetaData* table : run.tables) all.written_bytes += table->size;
     const uint64_t table_bytes = all.written_bytes;
     const size_t count = BlobFilesToEmpty(run.files, table_bytes, must);
-    BlobStep step{.first_file = number};
+    BlobStep step;
     for (size_t i = 0; i < count; ++i) {
       all.written_bytes += WantedBytes(run.files[i]);
       all.freed_bytes += run.files[i].garbage_blob_bytes;
       if (i > 0 && all.written_bytes - table_bytes > bytes_max) continue;
-      step.last_file = run.files[i].blob_file_number;
+      step.files.insert(run.files[i].blob_file_number);
       step.written_bytes = all.written_bytes;
     }
     step.yield = all.yield();
@@ -177,14 +183,17 @@ class GarbageRemover {
       for (const rocksdb::BlobMetaData& file : files.blob_files) {
         if (file.blob_file_number > newest) ignored.insert(file.blob_file_number);
       }
+      parts_.regions->Update(files);
       const std::optional<BlobStep> step =
-          BestBlobStep(BlobRunsOf(files, ignored), BlobGarbageBytes(files) > garbage_left,
+          BestBlobStep(BlobRunsOf(files, ignored), *parts_.regions->ends(),
+                       BlobGarbageBytes(files) > garbage_left,
                        std::min(kBlobStepBytesMax, parts_.space->SpareBytes() / 4));
       if (!step) return;
-      if (++attempts[step->first_file] > kStepsInVainMax) {
+      const uint64_t oldest = *step->files.begin();
+      if (++attempts[oldest] > kStepsInVainMax) {
         Note(rocksdb::Status::TryAgain("a blob file is still in use"));
       } else if (!Fits(step->written_bytes) || !CopyValues(*step)) {
-        ignored.insert(step->first_file);
+        ignored.insert(oldest);
       }
     }
   }
@@ -265,19 +274,22 @@ class GarbageRemover {
   bool CopyValues(const BlobStep& step) {
     SplitLevel0();
     const rocksdb::ColumnFamilyMetaData files = FilesOf(parts_.families.key);
-    if (files.blob_files.empty()) return true;
+    std::set<std::string> bounds;
+    for (const rocksdb::SstFileMetaData* table : TablesOf(files)) {
+      if (!step.files.contains(table->oldest_blob_file_number)) continue;
+      bounds.insert(table->smallestkey);
+      bounds.insert(table->largestkey);
+    }
+    if (bounds.empty()) return true;
     const auto count = std::ranges::count_if(files.blob_files, [&](const auto& file) {
-      return file.blob_file_number <= step.last_file;
+      return file.blob_file_number <= *step.files.rbegin();
     });
     rocksdb::CompactRangeOptions options = rewrite_;
     options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
     // RocksDB multiplies by the number of files and rounds down.
     options.blob_garbage_collection_age_cutoff = std::min(
         1.0, (static_cast<double>(count) + 0.5) / static_cast<double>(files.blob_files.size()));
-    const auto is_of_run = [&](const rocksdb::SstFileMetaData& table) {
-      return table.oldest_blob_file_number == step.first_file;
-    };
-    return Compact(parts_.families.key, options, RangesOf(files, is_of_run));
+    return Compact(parts_.families.key, options, {{*bounds.begin(), *bounds.rbegin()}});
   }
 
   // RocksDB divides each range into jobs of `max_compaction_bytes`. Returns whether all are done.

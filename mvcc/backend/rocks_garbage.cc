@@ -13,10 +13,12 @@ namespace {
 constexpr uint64_t kWrittenPerFreedMax = 3;
 // Near a limit, once this part of them may be garbage.
 constexpr uint64_t kLeftParts = 50;
+// Each step flushes, which makes work for further steps. So cheap ones are joined, up to this cost.
+constexpr uint64_t kJoinedStepBytesMax = 1 << 20;
 // Each flush can leave a small table that nothing ever overlaps. So many in a region are joined.
 constexpr size_t kRegionTablesMax = 16;
-// Likewise so many small blob files in a run.
-constexpr size_t kRunFilesMax = 16;
+// Likewise so many small blob files.
+constexpr size_t kSmallBlobFilesMax = 16;
 constexpr uint64_t kSmallBlobFileBytes = 128 << 10;
 
 // The part of `bytes` that `deletions` remove, if all `records` have the same size.
@@ -65,6 +67,7 @@ std::vector<CleanupStep> TableSteps(const rocksdb::ColumnFamilyMetaData& family,
   }
   const std::map<uint64_t, BlobRun> runs = BlobRunsOf(family);
   std::vector<CleanupStep> steps;
+  uint64_t last_deletions = 0;  // of the last step
   for (size_t region = 0; region < tables.size(); ++region) {
     const bool joins = tables[region].size() >= kRegionTablesMax;
     CleanupStep step{.first = end + '\0', .last = {}, .pays = joins};
@@ -77,7 +80,17 @@ std::vector<CleanupStep> TableSteps(const rocksdb::ColumnFamilyMetaData& family,
     if (region < ends.size()) step.last = std::min(step.last, ends[region]);
     if (step.first > std::min(step.last, end)) continue;
     Estimate(tables[region], runs, deletions[region], &step);
+    if (step.pays && !steps.empty() && steps.back().pays) {
+      CleanupStep joined{.first = steps.back().first, .last = step.last, .pays = true};
+      last_deletions += deletions[region];
+      Estimate(TablesOf(family), runs, last_deletions, &joined);
+      if (joined.written_bytes <= kJoinedStepBytesMax) {
+        steps.back() = joined;
+        continue;
+      }
+    }
     steps.push_back(step);
+    last_deletions = deletions[region];
   }
   std::ranges::stable_sort(steps, std::greater(), &CleanupStep::yield);
   return steps;
@@ -96,7 +109,7 @@ size_t BlobFilesToEmpty(const std::vector<rocksdb::BlobMetaData>& files, uint64_
     with_garbage = i + 1;
     if (given_back >= table_bytes + wanted) paying = i + 1;
   }
-  if (files.size() >= kRunFilesMax && wanted / files.size() < kSmallBlobFileBytes) {
+  if (files.size() >= kSmallBlobFilesMax && wanted / files.size() < kSmallBlobFileBytes) {
     return files.size();
   }
   return paying == 0 && must ? with_garbage : paying;

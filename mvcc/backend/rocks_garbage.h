@@ -26,13 +26,13 @@ struct CleanupStep {
   }
 };
 
-// One step for each region with deletions up to `end`, or with many tables; the best yield first.
+// The steps for the regions with deletions up to `end`, or with many tables; the best yield first.
 // Requires: `num_entries` and `num_deletions` of the tables are filled in.
 std::vector<CleanupStep> TableSteps(const rocksdb::ColumnFamilyMetaData& family,
                                     const RegionEnds& ends, const std::string& end);
 
 // A blob file goes when nothing in it is wanted any more. RocksDB can copy what is wanted out of
-// the first files of a run. Returns how many to empty: those that give back at least what is
+// the oldest files of a region. Returns how many to empty: those that give back at least what is
 // written for them, with `table_bytes`. If there are none, but `must`, then all that have garbage.
 size_t BlobFilesToEmpty(const std::vector<rocksdb::BlobMetaData>& files, uint64_t table_bytes,
                         bool must);

@@ -155,6 +155,8 @@ absl::StatusOr<PeerReply> MemberClient::Ask(net::TlsClientContext* tls,
                                             const std::vector<std::string>& urls,
                                             PeerRequest request, absl::Duration timeout) {
   tls_ = tls;
+  // The timeout counts from the loop's last iteration, and loading the CAs may have taken long.
+  loop_.RunTurn(absl::ZeroDuration());
   std::optional<absl::StatusOr<PeerReply>> answer;
   client_.Ask(urls, std::move(request), timeout,
               [&answer](absl::StatusOr<PeerReply> reply) { answer = std::move(reply); });

@@ -146,7 +146,7 @@ def apply_remedy(site, condition):
     elif name == "force_flag_set":
         site.restart(m)
     elif name.startswith("backup_"):
-        if re.search(r"(?<!/)\bmount", words, re.IGNORECASE):
+        if "mounted" in words:
             site.mount(m)
         if re.search(r"key.file", words):
             m.key_file.write_text(site.key)

@@ -65,7 +65,7 @@ class DisasterTest(Installation):
 
     def consult(self, question, ignores_warnings):
         """Applies remedies until the operator is content. Returns that report."""
-        over = member.deadline(3 * member.PATIENCE_SECONDS)
+        over = member.deadline(2 * member.PATIENCE_SECONDS)
         while True:
             report = self.examine()
             is_content = ignores_warnings or report["status"] == "ok"

@@ -148,7 +148,7 @@ def apply_remedy(site, condition):
     elif name.startswith("backup_"):
         if "mounted" in words:
             site.mount(m)
-        if re.search(r"key.file", words):
+        if re.search(r"key.file|that key back", words):
             m.key_file.write_text(site.key)
         if "--accept-loss" in words and m.mount.is_symlink() and m.key_file.read_text() == site.key:
             site.backup(m, "prune", "--accept-loss")

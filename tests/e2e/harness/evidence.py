@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import traceback
 
@@ -43,6 +44,8 @@ members = set()
 def begin(name):
     """Drops the last record. None begins no new one."""
     global _record
+    if threading.current_thread() is not threading.main_thread():
+        return  # tests that run side by side share one record
     if _record and _record.scratch:
         _record.scratch.cleanup()
     _record = name and _Record(name)

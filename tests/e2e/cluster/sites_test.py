@@ -263,7 +263,9 @@ class LatencyTest(DistantCase):
     def test_a_standby_does_not_slow_writes(self):
         voters, (standby,) = self.sites(3, 1)
         self.lists(voters, voters)
-        # It has no disk and no CPU of its own here, and must not take those of the voters.
+        # The standby and the wires must not take the voters' disk and CPUs, which they share here.
+        for wire in self.net.wires:
+            os.sched_setscheduler(wire.pid, os.SCHED_IDLE, os.sched_param(0))
         standby.args += ["--standby", "--unsafe-no-fsync"]
         standby.prefix += ["chrt", "--idle", "0"]
         client = self.client(self.await_leader(*self.found(voters)))
@@ -278,6 +280,7 @@ class LatencyTest(DistantCase):
             rounds.append((without, running, self.median_put(client)))
             wipe(standby)
             client.MemberRemove(api.message("MemberRemoveRequest")(ID=added.member.ID))
+        print("\nrounds, in ms:", [[round(1000 * one, 2) for one in row] for row in rounds])
         without, running, stalled = (1000 * statistics.median(one) for one in zip(*rounds))
         print(f"\nmedian put: {without:.3f} ms without a standby, {running:.3f} ms with one, "
               f"{stalled:.3f} ms with a stalled one", flush=True)

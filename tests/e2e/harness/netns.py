@@ -49,7 +49,7 @@ class Network:
     def __init__(self, size):
         self.name = f"ed{os.getpid() % 100_000}x{next(_serial)}"
         self.net = _free_subnet()
-        self._wires = []
+        self.wires = []  # the processes that delay packets
         self._sockets = None
         self.spaces = []
         self.hosts = [f"{self.net}.{10 + i}" for i in range(size)]
@@ -104,21 +104,21 @@ class Network:
             socket = f"{self._sockets.name}/{site}"
             self._start_wire("vde_switch", "--hub", "--tap", near, "--sock", socket)
             self._await_tap(near)
-            while not os.path.exists(f"{socket}/ctl") and self._wires[-1].poll() is None:
+            while not os.path.exists(f"{socket}/ctl") and self.wires[-1].poll() is None:
                 time.sleep(0.05)
             self._start_wire("wirefilter", "-v", f"{socket}:tap://{far}",
                              "-d", str(round_trip_ms / 4), "-l", str(loss_percent / 2))
             self._await_tap(far)
 
     def _start_wire(self, *words):
-        self._wires.append(subprocess.Popen(
+        self.wires.append(subprocess.Popen(
             ["ip", "netns", "exec", self.spaces[0], *words], stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
 
     def _await_tap(self, tap):
         show = ["ip", "-n", self.spaces[0], "link", "show", "dev", tap]
         while b"NO-CARRIER" in subprocess.check_output(show):
-            assert self._wires[-1].poll() is None, f"has ended: {self._wires[-1].args}"
+            assert self.wires[-1].poll() is None, f"has ended: {self.wires[-1].args}"
             time.sleep(0.05)
 
     def cut(self, sender, receiver):
@@ -141,8 +141,8 @@ class Network:
 
     def close(self):
         """Requires: the members have ended."""
-        while self._wires:
-            with self._wires.pop() as wire:
+        while self.wires:
+            with self.wires.pop() as wire:
                 wire.kill()
         if self._sockets:
             self._sockets.cleanup()

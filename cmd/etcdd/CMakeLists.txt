@@ -11,6 +11,7 @@ etcdd_library(
     flags.cc
     nearest_key.cc
     old_flags.cc
+    secret_files.cc
     shared_settings.cc
     unit_advice.cc
     yaml_value.cc
@@ -22,6 +23,7 @@ etcdd_library(
     flags.h
     nearest_key.h
     old_flags.h
+    secret_files.h
     shared_settings.h
     unit_advice.h
     yaml_value.h

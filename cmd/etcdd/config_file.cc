@@ -1,6 +1,9 @@
 #include "cmd/etcdd/config_file.h"
 
 #include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
 #include <iterator>
 #include <optional>
 #include <set>
@@ -356,6 +359,26 @@ absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text) {
   ETCDD_RETURN_IF_ERROR(reader.TakeOld());
   reader.WarnOfIgnoredKeys(yaml->later);
   return file;
+}
+
+absl::StatusOr<std::string> ReadSmallFile(const std::string& path) {
+  std::FILE* const file = std::fopen(path.c_str(), "r");
+  if (file == nullptr) {
+    return absl::NotFoundError(absl::StrCat("open ", path, ": ",
+                                            absl::AsciiStrToLower(std::strerror(errno))));
+  }
+  std::string text;
+  char piece[4096];
+  // A pipe or a device may have no end.
+  while (text.size() <= kConfigFileBytesMax) {
+    const size_t size = std::fread(piece, 1, sizeof piece, file);
+    if (size == 0) break;
+    text.append(piece, size);
+  }
+  const bool failed = std::ferror(file) != 0;
+  std::fclose(file);
+  if (failed) return absl::UnavailableError(absl::StrCat("read ", path, ": input/output error"));
+  return text;
 }
 
 }  // namespace etcdd::cmd

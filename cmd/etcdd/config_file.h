@@ -40,4 +40,7 @@ absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text);
 // null: none.
 const FlagRow* FlagOfKey(std::string_view key);
 
+// Reads a file or a pipe, and stops soon after kConfigFileBytesMax.
+absl::StatusOr<std::string> ReadSmallFile(const std::string& path);
+
 }  // namespace etcdd::cmd

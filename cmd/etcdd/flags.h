@@ -58,9 +58,6 @@ std::vector<std::string> ProcessEnvironment();
 // "ETCD_DATA_DIR" for "data-dir".
 std::string VariableName(std::string_view flag);
 
-// The secrets in a --peer-tls-secret-file. Errors name the flag, the file and the cause.
-absl::StatusOr<std::vector<std::string>> ReadPeerSecrets(const std::string& path);
-
 // --- flag_rules.cc
 
 // etcd's refusals that need to know which flags were given, or that concern flags which fill no

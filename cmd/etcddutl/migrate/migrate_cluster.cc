@@ -11,7 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
-#include "cmd/etcdd/flags.h"
+#include "cmd/etcdd/secret_files.h"
 #include "cmd/etcddutl/migrate/migration_facts.h"
 #include "cmd/etcddutl/migrate/migration_plan.h"
 #include "cmd/etcddutl/migrate/migration_run.h"

@@ -32,6 +32,8 @@ constexpr double kMeanSyncSecondsMax = 0.1;
 constexpr absl::Duration kCheckPollInterval = absl::Milliseconds(200);
 // The listing of a large archive takes longer than a request.
 constexpr int kRequestTimeoutsToCheck = 4;
+// A member is ready a moment before all of its peers have dialled it again.
+constexpr absl::Duration kRedialTime = absl::Seconds(2);
 
 // A line of a page of metrics.
 struct MetricLine {
@@ -221,6 +223,7 @@ bool LacksDryRun(const v1::OverviewResponse& overview) {
 }
 
 // Has each member begin a dry run of the restore, and asks again until all have ended theirs.
+// A link that is down gets the time for a redial.
 absl::Status GetCheckedOverview(client::Client& client, const base::Clock& clock,
                                 v1::OverviewResponse* overview) {
   v1::OverviewRequest request;
@@ -233,7 +236,13 @@ absl::Status GetCheckedOverview(client::Client& client, const base::Clock& clock
   };
   const absl::Duration end =
       clock.Monotonic() + kRequestTimeoutsToCheck * client.options().request_timeout;
-  while (std::ranges::any_of(overview->members(), is_awaited) && clock.Monotonic() < end) {
+  const absl::Duration redialled = clock.Monotonic() + kRedialTime;
+  const auto is_link_down = [](const v1::Condition& each) {
+    return each.name() == "peer_link_down";
+  };
+  while ((std::ranges::any_of(overview->members(), is_awaited) && clock.Monotonic() < end) ||
+         (std::ranges::any_of(overview->conditions(), is_link_down) &&
+          clock.Monotonic() < redialled)) {
     absl::SleepFor(kCheckPollInterval);
     ETCDD_RETURN_IF_ERROR(client.Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), overview));
   }

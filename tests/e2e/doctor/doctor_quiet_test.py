@@ -20,6 +20,17 @@ SECONDS_BETWEEN_RESTARTS = 15
 
 class QuietTest(DoctorCase):
 
+    def test_the_moment_that_a_member_is_back(self):
+        """Without a backup, doctor has no dry run to wait for."""
+        members = self.started(3).members
+        self.is_silent(members)
+        for m in members * 3:
+            m.terminate()
+            time.sleep(1.3)  # the others dial less often by then
+            m.start()
+            self.until("it is back", lambda: fetch(m.port, "/readyz")[0] == 200)
+            self.assertFalse(self.doctor(members)["conditions"])
+
     def test_rolling_restarts(self):
         cluster = self.cluster(3, "--initial-cluster-state=auto", "--bcrypt-cost=4")
         members = cluster.members

@@ -13,6 +13,8 @@ namespace {
 
 constexpr absl::Duration kWalIdleAfter = absl::Seconds(2);
 constexpr absl::Duration kSyncJitter = absl::Milliseconds(2);
+// Without this bound, a queue that grows slowly would become the usual time.
+constexpr absl::Duration kNormalSyncMax = absl::Milliseconds(10);
 constexpr int kSyncsInUsualTime = 64;
 // The rate settles where the WAL stalls for the ratio of these two: 0.5 % of the time.
 constexpr absl::Duration kRateHalvingStall = absl::Milliseconds(20);
@@ -39,7 +41,7 @@ WalSyncs ProcessWalSyncs() {
 
 void WalSyncs::Add(absl::Duration begin, absl::Duration end, uint64_t synced_bytes) {
   const absl::Duration took = end - begin;
-  const absl::Duration normal = std::min(took, 2 * usual + kSyncJitter);
+  const absl::Duration normal = std::min({took, 2 * usual + kSyncJitter, kNormalSyncMax});
   stalled += took - normal;
   usual += (normal - usual) / kSyncsInUsualTime;
   bytes += synced_bytes;

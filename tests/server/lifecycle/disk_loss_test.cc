@@ -53,9 +53,10 @@ TEST_F(DiskLossTest, OtherUrlsCountByWhoAnswersThere) {
   unlisted_ = {{"x", {"http://x:1"}}};
   EXPECT_EQ(With("abx"), "asks 2");
   EXPECT_EQ(With("ax"), "mistake");
-  unlisted_ = {{"x", {"http://x:1"}, SurveyedPeer::Kind::kOtherCluster, 8, 3, cluster_.members}};
+  unlisted_ = {
+      {"x", {"http://x:1"}, SurveyedPeer::Kind::kOtherCluster, "", 8, 3, cluster_.members}};
   EXPECT_EQ(With("abx"), "mistake");
-  unlisted_ = {{"x", {"http://x:1"}, SurveyedPeer::Kind::kOwnCluster, 7, 3, cluster_.members}};
+  unlisted_ = {{"x", {"http://x:1"}, SurveyedPeer::Kind::kOwnCluster, "", 7, 3, cluster_.members}};
   EXPECT_EQ(With("ax"), "asks 3");
   config_.initial_cluster_token = Config().initial_cluster_token;
   EXPECT_EQ(With("ax"), "mistake");
@@ -63,7 +64,7 @@ TEST_F(DiskLossTest, OtherUrlsCountByWhoAnswersThere) {
 
 TEST_F(DiskLossTest, AMemberOfTheOldSiteStillRuns) {
   cluster_.bootstrap_id = 1;
-  unlisted_ = {{"x", {"http://x:1"}, SurveyedPeer::Kind::kOwnCluster, 7, 9, cluster_.members}};
+  unlisted_ = {{"x", {"http://x:1"}, SurveyedPeer::Kind::kOwnCluster, "", 7, 9, cluster_.members}};
   unlisted_[0].bootstrap_id = 2;
   EXPECT_EQ(With("abx"), "mistake");
 }

@@ -47,7 +47,8 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Do what the detail says. Otherwise it goes on by itself (docs/auto-membership.md)."},
       {"no_quorum", kCritical,
        "Too few voters answer: the cluster is down, or this member is cut off.",
-       "Bring the others back (docs/membership.md, \"When the majority is lost\")."},
+       "Bring the others back (docs/membership.md, \"When the majority is lost\"), or fail over to "
+       "a standby (docs/sites.md)."},
       {"no_leader", kCritical,
        "The member has no leader, so its writes and linearizable reads fail.",
        "Fix the conditions above. Without any, an election takes a few seconds."},

@@ -66,7 +66,7 @@ Answer RestoreOf(const v1::OverviewResponse& overview) {
     if (member.vitals().backup().proof_has_failed()) return {"unknown", "see backup_damaged"};
   }
   if (!has_told) return {"unknown"};
-  if (backups.empty()) return {"no", "no member has --backup-url"};
+  if (backups.empty()) return {"no", "no member uploads to a --backup-url"};
   // The member that uploads also knows which files are corrupt.
   const v1::BackupVitals& best = *std::ranges::max(backups, {}, [](const v1::BackupVitals* one) {
     return std::tuple(one->check_time() != 0 && one->oldest_time() != 0, one->is_shipping(),

@@ -29,7 +29,7 @@ class DoctorTest(DoctorCase):
         self.assertRegex(done.stdout, "^All is well; 1 member may fail.\n"
                          "Members that may fail: 1\n"
                          "A member that loses its disk comes back: no .m0, m1, m2: without .*\n"
-                         "Restore if all disks are lost: no .no member has --backup-url.\n"
+                         "Restore if all disks are lost: no .no member uploads .*\n"
                          "etcdd versions: .*\n$")
         lost.kill()
         report = self.report_where(lambda report: names(report) == ["member_unreachable"], asked)

@@ -24,7 +24,7 @@ constexpr size_t kEndNamesMax = 6000;
 constexpr size_t kCopiesMax = 100;
 // Once a listing holds the names of so many full folders, each further one gets a page.
 constexpr size_t kFullFoldersMax = 4;
-constexpr size_t kMarkProbesMax = 200;
+constexpr size_t kRecentBases = 200;
 
 // Names that sort by a number of `digits` digits after `prefix`.
 struct Series {
@@ -125,20 +125,28 @@ class Lister {
     return absl::OkStatus();
   }
 
-  // The last mark is among the skipped heartbeats, and has the position of a recent base.
+  // The last mark is among the skipped heartbeats, and has the position of a base. Each recent base
+  // is tried. The older ones are bisected, since retention marks one base after the other.
   absl::Status AddRetentionMark() {
     Names& names = listing_.names;
-    for (size_t i = folder_begin_, tried = 0; i-- > 0 && tried < kMarkProbesMax;) {
-      File mark = ParseName(names[i].name).value_or(File());
-      if (mark.kind != FileKind::kBase) continue;
-      if (mark.generation != last_.generation) break;
-      ++tried;
+    std::vector<File> bases;  // the newest first
+    for (size_t i = folder_begin_; i-- > 0;) {
+      const std::optional<File> file = ParseName(names[i].name);
+      if (file && file->generation != last_.generation) break;
+      if (file && file->kind == FileKind::kBase) bases.push_back(*file);
+    }
+    for (size_t low = 0, high = bases.size(); low < high;) {
+      const size_t tried = low < kRecentBases ? low : low + (high - low) / 2;
+      File& mark = bases[tried];
       mark.kind = FileKind::kHeartbeat;
       mark.tag = 0;
       ETCDD_ASSIGN_OR_RETURN(const Names found, store_.ListFirst(mark.Name(), "", 1));
-      if (found.empty()) continue;
+      if (found.empty()) {
+        low = tried + 1;
+        continue;
+      }
       if (std::ranges::find(names, found.front()) == names.end()) names.push_back(found.front());
-      break;
+      high = tried;
     }
     return absl::OkStatus();
   }

@@ -331,9 +331,10 @@ void BackupScheduler::Tidy() {
       context_.chores, lifetime_,
       [store = context_.store, merger = merger_, timeline = timeline_, kept, expired = Expired(),
        now = context_.now(), tag = context_.NewTag()] {
-        // A full store takes the mark in a later round.
-        if (kept != nullptr) WriteRetentionMark(*store, *timeline, *kept).IgnoreError();
+        const bool is_marked = kept == nullptr || WriteRetentionMark(*store, *timeline, *kept).ok();
         const absl::Status deleted = DeleteFiles(*store, expired);
+        // A full store has room for the mark only now. Without it, the files would count as lost.
+        if (!is_marked) WriteRetentionMark(*store, *timeline, *kept).IgnoreError();
         if (!expired.empty() && deleted.ok()) return Merger::Outcome{{}, {}, /*has_more=*/true};
         // A store that refuses this keeps them until they expire.
         for (const File& heartbeat : ReplacedHeartbeats(*timeline)) {

@@ -50,6 +50,16 @@ absl::Status CheckIsArchiveOf(const Peer& peer, const Catalog& catalog) {
       ". Give all members the same URL, and check that its volume is mounted on each"));
 }
 
+// A follower of an idle cluster does not notice that its timeline was merged into another.
+const Timeline* AfterMerge(const Catalog& catalog, const Timeline& own) {
+  for (const Origin& origin : catalog.origins) {
+    if (origin.reason != Origin::Reason::kMerge || !own.IsSupersededBy(origin)) continue;
+    const Timeline* merged = catalog.Find(origin.timeline);
+    if (merged != nullptr && merged->newest.index >= own.newest.index) return merged;
+  }
+  return &own;
+}
+
 std::string OtherLiveCluster(const Catalog& catalog, const Timeline& own,
                              const Expectation& expected) {
   for (const Timeline& other : catalog.timelines) {
@@ -130,6 +140,7 @@ absl::Status Rehearse(objects::ObjectStore& store, const Expectation& expected, 
   if (own == nullptr || own->newest.index < expected.tail->position.index) {
     return absl::NotFoundError("the archive lacks the newest files of this cluster");
   }
+  own = AfterMerge(catalog, *own);
   result->other_cluster = OtherLiveCluster(catalog, *own, expected);
   const replay::RecoveryRequest request{
       own->id.Name(), {}, expected.now, expected.options.retention};

@@ -14,6 +14,8 @@ namespace {
 constexpr absl::Duration kClockStepMax = absl::Minutes(1);
 // Bases come a little later than they are due.
 constexpr absl::Duration kBaseDelayMax = absl::Minutes(1);
+// The loop makes the names in each round, and a store that deletes nothing has more each day.
+constexpr size_t kExpiredPerRoundMax = 1000;
 
 }  // namespace
 
@@ -54,7 +56,10 @@ std::vector<std::string> Retention::Expired(const Catalog& catalog, const Timeli
   for (const Timeline* ancestor : ExpiredAncestors(catalog, timeline, age)) {
     std::ranges::move(NamesOf(*ancestor), std::back_inserter(names));
   }
-  for (const File& file : FilesBefore(timeline, *kept)) names.push_back(file.Name());
+  for (const File& file : FilesBefore(timeline, *kept)) {
+    if (names.size() >= kExpiredPerRoundMax) break;
+    names.push_back(file.Name());
+  }
   return names;
 }
 

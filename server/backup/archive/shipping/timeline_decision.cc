@@ -41,6 +41,14 @@ bool LeftForItsClock(const Catalog& catalog, const TimelineId& parent, const Tim
   });
 }
 
+// Whether another member has gone on with the timeline after it was merged into a second one.
+bool OutlivesMerge(const Catalog& catalog, const Candidate& candidate) {
+  return candidate.by_other && !catalog.IsSuperseded(*catalog.Find(IdOf(candidate))) &&
+         std::ranges::any_of(catalog.origins, [&](const Origin& one) {
+           return one.reason == Reason::kMerge && one.parent == IdOf(candidate);
+         });
+}
+
 // Whether both ids are known, and belong to unrelated clusters.
 bool IsOfAnotherCluster(const Evidence& evidence, const Candidate& candidate) {
   const uint64_t recorded = evidence.catalog.Find(IdOf(candidate))->BootstrapId();
@@ -237,8 +245,9 @@ absl::StatusOr<ResumePoint> Begin(const Evidence& evidence) {
 
 absl::StatusOr<ResumePoint> DecideResumePoint(const Evidence& evidence) {
   // All members prefer the same of two timelines, and a member gives way to another's files.
-  const auto order = [](const Candidate& one) {
-    return std::tuple(one.tail.position.index, IdOf(one).Name());
+  const auto order = [&](const Candidate& one) {
+    return std::tuple(one.tail.position.index, OutlivesMerge(evidence.catalog, one),
+                      IdOf(one).Name());
   };
   const Candidate* own = nullptr;
   for (const Candidate& one : evidence.candidates) {

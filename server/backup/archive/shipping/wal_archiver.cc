@@ -223,7 +223,12 @@ void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePoint> result) {
   if (result->tail.has_value()) {
     const Tail& found = *result->tail;
     const bool is_behind = tail_ && found.position.index < tail_->position.index;
-    const bool other_ships = result->by_other && !is_behind;
+    // The leader may write a second timeline, and does not look for this one. If a follower holds
+    // back its next entries, the leader's timeline gets ahead, and all members choose it.
+    const bool has_twin = std::ranges::any_of(
+        result->origins, [](const Origin& one) { return one.reason == Origin::Reason::kMerge; });
+    const bool other_ships =
+        (result->by_other && !is_behind) || (has_twin && found.position.index < source_.index());
     if (at_all) origins_ = std::move(result->origins);
     SetTail(found);
     must_look_at_all_ = false;

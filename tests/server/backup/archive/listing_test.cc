@@ -108,5 +108,18 @@ TEST(AYear, OfHeartbeatsIsListedInAFewPages) {
   EXPECT_LT(store.pages, 60u);
 }
 
+TEST(AYear, OfHourlyBasesShowsTheMarkOfALongRetention) {
+  YearStore store(kMinutesInAYear,
+                  [](uint64_t i) { return FileAt(FileKind::kHeartbeat, i, 60 * i); });
+  const uint64_t given_up = kMinutesInAYear - uint64_t{30} * 1440;
+  for (uint64_t index = 60; index <= kMinutesInAYear; index += 60) {
+    Chain kept;
+    kept.base = FileAt(FileKind::kBase, index, 60 * index);
+    ASSERT_TRUE(store.Put(kept.base.Name(), "base").ok());
+    ASSERT_TRUE(index > given_up || WriteRetentionMark(store, Timeline(), kept).ok());
+  }
+  EXPECT_EQ(ReadCatalog(store).value().timelines.at(0).given_up_before, given_up);
+}
+
 }  // namespace
 }  // namespace etcdd::archive

@@ -125,6 +125,23 @@ TEST_F(Recovery, WritesThatAForcedClusterLacksStayUntilTheirLossIsAccepted) {
   EXPECT_NE(Only().id, old);
 }
 
+TEST_F(Recovery, AFollowerOfAnIdleClusterLeavesItsTimelineForTheLeaders) {
+  a_.Start({});
+  Write(3);
+  Wait(30);
+  const auto hidden = bucket_.Objects();
+  for (const auto& [name, bytes] : hidden) bucket_.Erase(name);
+  b_.Start({});
+  Wait(15);
+  for (const auto& [name, bytes] : hidden) bucket_.Set(name, bytes);
+  ASSERT_TRUE(b_.status().ships);
+  ASSERT_LT(a_.status().timeline, b_.status().timeline);
+  Wait(400);
+  EXPECT_FALSE(b_.status().ships);
+  EXPECT_EQ(a_.status().dry_run.failure, "");
+  EXPECT_EQ(b_.status().dry_run.failure, "");
+}
+
 TEST_F(Recovery, AnOldSiteThatReturnsKeepsItsOwnBackupsAndBothSitesReportIt) {
   const TimelineId old = ForceB(/*missed=*/0);
   EXPECT_EQ(Ask(b_).left_behind + Ask(b_).other_cluster, "");

@@ -9,6 +9,7 @@ import json
 import os
 import pathlib
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -115,6 +116,23 @@ class KubernetesSmokeTest(unittest.TestCase):
         self.assertEqual([line.split(" | ")[:3] for line in table.splitlines()[2:]],
                          [[f"| {row}", "ours", server]
                           for row in ("put-256", "put-256-random-fresh") for server in "ab"])
+
+    def test_the_relay_delays_both_directions(self):
+        port = tls_cluster.member.free_port()
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        relay = self.enterContext(subprocess.Popen(
+            [sys.executable, _HERE / "limited_cluster.py", f"{port}:{listener.getsockname()[1]}"]))
+        self.addCleanup(relay.kill)
+        near, over = self.enterContext(socket.socket()), tls_cluster.member.deadline()
+        while near.connect_ex(("127.0.0.1", port)) != 0:
+            self.assertFalse(over())
+            time.sleep(0.05)
+        far = self.enterContext(listener.accept()[0])
+        for source, sink in [(near, far), (far, near)] * 20:
+            began = time.monotonic()
+            source.send(b"x")
+            self.assertEqual(sink.recv(1), b"x")
+            self.assertGreaterEqual(time.monotonic() - began, 0.0005)
 
     def test_the_interval_of_a_median_is_that_of_the_sign_test(self):
         for count, ranks in (6, (1, 6)), (17, (5, 13)), (100, (40, 61)):

@@ -51,11 +51,11 @@ _ROWS = {"steady-25": Row(25, 200, 10000, 45),
          "steady-40": Row(40, 500, 8000, 25),
          "steady-125": Row(125, 500, 10000, 20),
          "full-25": Row(25, 0, 10000, 15),
-         "quiet": Row(125, 50, 600, 30, stored_mib=300),
-         "quiet-10x": Row(125, 50, 600, 30, stored_mib=3000),
+         "quiet": Row(125, 50, 600, 60, stored_mib=300),
+         "quiet-10x": Row(125, 50, 600, 60, stored_mib=3000),
          "cluster": Row(25, 200, 10000, 45, members=3),
          "snapshot": Row(25, 100, 2000, 10, members=3, stored_mib=100),
-         "backup": Row(25, 100, 2000, 25, members=3, stored_mib=50),
+         "backup": Row(25, 100, 2000, 35, members=3, stored_mib=50),
          "day": Row(125, 10, 600, 20, members=3)}
 # With the digits after the point.
 _COLUMNS = {"puts/s": 0, "p50 ms": 1, "p99 ms": 1, "longest ms": 0, "disk bytes a byte": 2,
@@ -204,7 +204,7 @@ def main() -> None:
                         help="with commas [all]")
     parser.add_argument("--members", type=int, choices=(1, 3, 5), default=1,
                         help="at least so many in each row [%(default)s]")
-    parser.add_argument("--seconds", type=tls_cluster.seconds, help="of a round [10 to 45, by row]")
+    parser.add_argument("--seconds", type=tls_cluster.seconds, help="of a round [10 to 60, by row]")
     parser.add_argument("--rounds", type=int, default=3, help="[%(default)s]")
     options = parser.parse_args()
     if options.rounds < 1:

@@ -12,7 +12,7 @@ namespace {
 // While there is room, tables are rewritten once a quarter of them is garbage.
 constexpr uint64_t kWrittenPerFreedMax = 3;
 // Near a limit, once this part of them may be garbage.
-constexpr uint64_t kLeftParts = 50;
+constexpr uint64_t kTableGarbageParts = 50;
 // Each step flushes, which makes work for further steps. So cheap ones are joined, up to this cost.
 constexpr uint64_t kJoinedStepBytesMax = 1 << 20;
 // Each flush can leave a small table that nothing ever overlaps. So many in a region are joined.
@@ -47,7 +47,7 @@ void Estimate(const Tables& tables, const std::map<uint64_t, BlobRun>& runs, uin
   step->pays = step->pays || kWrittenPerFreedMax * step->freed_bytes >= step->written_bytes ||
                Deleted(blob_bytes, deletions, blobs) >= table_bytes;
   step->may_help =
-      std::max(step->freed_bytes, deletions * kBlobBytesMin) >= table_bytes / kLeftParts ||
+      std::max(step->freed_bytes, deletions * kBlobBytesMin) >= table_bytes / kTableGarbageParts ||
       Deleted(blob_bytes, deletions, blobs) > 0;
 }
 

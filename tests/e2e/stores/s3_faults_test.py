@@ -32,7 +32,9 @@ class SoundServerTest(store_case.OnEveryServer, MockTest):
             status = Path(f"/proc/{store.process.pid}/status").read_text()
             return int(status.split("VmHWM:")[1].split()[0]) << 10
 
-        store = self.store(variables={"ASAN_OPTIONS": "quarantine_size_mb=1"})
+        # Allocators must not keep freed buffers; glibc would, in an arena for each thread.
+        store = self.store(variables={"ASAN_OPTIONS": "quarantine_size_mb=1",
+                                      "MALLOC_MMAP_THRESHOLD_": "131072"})
         self.assert_ok(store.write("a", LONG))
         self.assert_reads(store, "a", LONG)
         before = peak_bytes()

@@ -293,7 +293,8 @@ class Daemon {
     audit_log_.Report(out);
     if (const auto backup = backup_.status()) ReportBackup(*backup, out);
     if (config_.backup.is_read_only) {
-      out->push_back({base::ConditionKind::kBackupBehind, "this member has --backup-read-only"});
+      out->push_back({base::ConditionKind::kBackupBehind,
+                      "this member has --backup-read-only, which is only for rehearsals"});
     }
   }
 

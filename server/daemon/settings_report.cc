@@ -85,8 +85,8 @@ void AddNotes(const Config& config, const LocalMember& member, absl::Time replac
   }
   if (!config.backup.url.empty() && member.ready() && !ListsCluster(config, member.cluster())) {
     vitals->add_notes(
-        "--initial-cluster does not list the current members. A restore uses that list, so update "
-        "it first.");
+        "--initial-cluster differs from the current members. A restore uses that list, so update "
+        "it, unless the listed members are still to join.");
   }
   if (IsPeerPortOpen(config, member) && std::ranges::all_of(config.listen_peer_urls, IsLocal)) {
     vitals->add_notes(

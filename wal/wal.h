@@ -53,8 +53,6 @@ struct Options {
   // Pre-writing: so many bytes of zeros are written and synced, then a pause. 0 bytes: off.
   uint64_t prewrite_chunk_bytes = 256 * 1024;
   absl::Duration prewrite_pause = absl::Milliseconds(2);
-  // Pre-writing rests when it is so far ahead of the appends.
-  uint64_t prewrite_ahead_bytes = 8 << 20;
 
   // Where the log notes how far it is synced (synced_end.h); empty: nowhere. Open refuses a log
   // that ends before that. The directory must exist.

@@ -1,6 +1,7 @@
 """Connections to every port, and their headers, stay within the memory limit together."""
 
 import os
+import socket
 import ssl
 import tempfile
 import unittest
@@ -137,6 +138,8 @@ class OtherPortsTest(CrowdTest):
         waiting = [self.connection(port) for _ in range(120)]
         self.until("all are accepted", lambda: self.part_bytes("connections") > 120 * 80 * 1024)
         for each in waiting:
+            # Delayed acknowledgements would use up much of the last handshake's timeout.
+            each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             with context.wrap_socket(each, server_hostname="127.0.0.1") as client:
                 client.sendall(GET + b"\r\n")
                 self.assertIn(b"200 OK", read_until(client, b"}"))

@@ -35,7 +35,8 @@ def load_tests(_loader, found, _pattern):
 
 class AvailabilityTest(ReleaseTest):
     def test_ten_rollouts(self):
-        """The first begins while no pod has been ready for minReadySeconds."""
+        """The first begins while no pod has been ready for minReadySeconds. The second begins
+        while that is true of pod 0 alone."""
         self.install()
         for number in range(1, 11):
             self.roll(f"rollout {number}", setting("podAnnotations.rollout", str(number)))
@@ -99,6 +100,12 @@ class RollbackTest(ReleaseTest):
             self.upgrade({"autoCompactionRetention": "24h"})
         with self.step("roll back self-signed TLS"):
             self.upgrade(setting("auth.client", AUTO_TLS))
+            self.run_helm("rollback", "--wait")
+
+    def test_the_update_strategy(self):
+        self.install(ONE)
+        with self.step("change it and roll back"):
+            self.upgrade(setting("updateStrategy.type", "OnDelete"))
             self.run_helm("rollback", "--wait")
 
     def test_authentication(self):

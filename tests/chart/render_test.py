@@ -261,6 +261,12 @@ class UpgradeTest(ChartTest):
         self.assert_refused("members have a peer secret", live=first.objects)
         self.assert_refused("not both", on, sample("everything"))
 
+    def test_a_rolling_update_has_a_partition(self):
+        for given, expected in (({}, {"partition": 0}), ({"type": "OnDelete"}, None),
+                                ({"rollingUpdate": {"partition": 2}}, {"partition": 2})):
+            spec = helm.render({"updateStrategy": given}).one("StatefulSet")["spec"]
+            self.assertEqual(spec["updateStrategy"].get("rollingUpdate"), expected)
+
     def test_it_waits_only_for_young_pods(self):
         for ready, available, waits in (3, 0, True), (2, 1, True), (3, 2, False), (0, 0, False):
             old = copy.deepcopy(self.old)

@@ -18,7 +18,13 @@ spec:
   # No member is ready before a quorum runs.
   podManagementPolicy: Parallel
   minReadySeconds: {{ include "etcdd.minReadySeconds" . }}
-  updateStrategy: {{- toYaml $values.updateStrategy | nindent 4 }}
+  {{- $strategy := deepCopy ($values.updateStrategy | default dict) }}
+  {{- if ne (toString $strategy.type) "OnDelete" }}
+  # Without a partition, Kubernetes gives a deleted low pod the old revision again. Version 1.37
+  # then deletes and creates that pod in an endless loop.
+  {{- $_ := set $strategy "rollingUpdate" ($strategy.rollingUpdate | default (dict "partition" 0)) }}
+  {{- end }}
+  updateStrategy: {{- toYaml $strategy | nindent 4 }}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
   # Nothing in the template depends on replicaCount, so a resize restarts no pod.

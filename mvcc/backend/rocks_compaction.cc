@@ -30,6 +30,8 @@ constexpr uint64_t kLeftParts = 20;
 constexpr uint64_t kBlobStepBytesMax = 64 << 20;
 // RocksDB's own compactions can change the files between our look at them and our step.
 constexpr int kStepsInVainMax = 5;
+// Only SstFileWriter gives its tables this property.
+constexpr char kLoadedTableProperty[] = "rocksdb.external_sst_file.version";
 
 // Of the default family: under a prefix that no bucket has, and after all buckets.
 constexpr char kNoKey[] = "\xff";
@@ -140,7 +142,8 @@ class GarbageRemover {
     // Deletions reach the last level if they overlap nothing, or if a view keeps their records.
     const rocksdb::CompactRangeOptions& options = cleanup_.unseen_up_to == 0 ? merge_ : rewrite_;
     for (const CleanupStep& step : steps) {
-      if (!cleanup_.thorough && !step.pays && !(step.may_help && needs_room())) continue;
+      const bool may_help = step.may_help || HasLoadedTable(step);
+      if (!cleanup_.thorough && !step.pays && !(may_help && needs_room())) continue;
       if (!Fits(step.written_bytes)) continue;
       if (Compact(parts_.families.key, options, {{step.first, step.last}})) {
         garbage -= step.freed_bytes;
@@ -204,6 +207,13 @@ class GarbageRemover {
            table.num_deletions > 0;
   }
 
+  // A Loader's tables hold large values too, so one deletion can free much of them.
+  bool HasLoadedTable(const CleanupStep& step) const {
+    return std::ranges::any_of(loaded_tables_, [&](const TableRange& table) {
+      return table.first <= step.last && step.first <= table.last;
+    });
+  }
+
   bool GoesOn() const { return status_.ok() || status_.IsNoSpace(); }
   // Returns whether `status` is OK.
   bool Note(const rocksdb::Status& status) {
@@ -224,12 +234,17 @@ class GarbageRemover {
   }
 
   // With the numbers of entries and deletions, which RocksDB fills in for some tables only.
+  // Also sets `loaded_tables_`.
   rocksdb::ColumnFamilyMetaData CountedFilesOf(rocksdb::ColumnFamilyHandle* family) {
     rocksdb::ColumnFamilyMetaData files = FilesOf(family);
     rocksdb::TablePropertiesCollection by_path;
     Note(parts_.db->GetPropertiesOfAllTables(family, &by_path));
     rocksdb::TablePropertiesCollection by_name;
     for (const auto& [path, table] : by_path) by_name[path.substr(path.rfind('/') + 1)] = table;
+    loaded_tables_ = RangesOf(files, [&](const rocksdb::SstFileMetaData& table) {
+      const auto& found = by_name[table.relative_filename];
+      return found != nullptr && found->user_collected_properties.contains(kLoadedTableProperty);
+    });
     for (const rocksdb::LevelMetaData& level : std::exchange(files.levels, {})) {
       std::vector<rocksdb::SstFileMetaData> tables = level.files;
       for (rocksdb::SstFileMetaData& table : tables) {
@@ -336,6 +351,7 @@ class GarbageRemover {
   // The first rewrites files of the last level only where files above them overlap.
   rocksdb::CompactRangeOptions merge_;
   rocksdb::CompactRangeOptions rewrite_;
+  std::vector<TableRange> loaded_tables_;
   rocksdb::Status status_;
 };
 

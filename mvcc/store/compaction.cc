@@ -181,6 +181,7 @@ void Compaction::Finish() {
   const uint64_t bytes_min =
       is_almost_full ? 0 : std::min(backend->SizeInUseBytes() / kPartsPerHint, kBytesPerHintMax);
   uint64_t live_bytes = state_->inventory_.records * kRecordOverheadBytes;
+  uint64_t goal_bytes = state_->options_.almost_full_bytes;
   {
     absl::MutexLock lock(&state_->mu_);
     state_->finished_compact_ = std::max(state_->finished_compact_, revision_);
@@ -194,12 +195,14 @@ void Compaction::Finish() {
       hashes.push_back(result);
     }
     if (state_->unhinted_bytes_ < bytes_min) return;
+    // About as much history returns until the next hint, and must not set off etcd's size alert.
+    const bool is_known = state_->unhinted_bytes_ < INT64_MAX;  // not after a start
+    if (is_known) goal_bytes -= std::min(goal_bytes, state_->unhinted_bytes_);
     state_->unhinted_bytes_ = 0;
     live_bytes += state_->index_->UsageOf({}, {}).all_bytes();
   }
-  backend->CompactHint(
-      EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}),
-      std::min(state_->options_.almost_full_bytes, kStoredPerLiveByteMax * live_bytes));
+  backend->CompactHint(EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}),
+                       std::min(goal_bytes, kStoredPerLiveByteMax * live_bytes));
 }
 
 }  // namespace etcdd::mvcc

@@ -55,6 +55,29 @@ class AgeingTest(AgeingCase):
         self.churn(rounds=20)
         self.check()
 
+    def test_garbage_leaves_room_for_the_history_until_the_next_compaction(self):
+        self.begin(Load(20, 100_000, share=0.5), 64 * MIB, 256 * MIB, size=1)
+        for _ in range(8):
+            self.write((key, self.value()) for key in self.rng.sample(self.keys, 100))
+            self.compact()
+            self.until("the cleanup", lambda: self.kv.status().dbSize < 0.76 * self.quota)
+
+    def test_garbage_in_a_received_snapshot_does_not_fill_the_quota(self):
+        self.begin(Load(20, 16, share=0), 32 * MIB, 256 * MIB,
+                   flags=["--snapshot-count=10", "--snapshot-catchup-entries=5"])
+        away = self.others[0]
+        away.kill()
+        for number in range(24):
+            self.kv.put(b"/large/%d" % number, self.rng.randbytes(1_000_000))
+            self.write((self.name(b"/small/", 20), bytes(3000)) for _ in range(300))
+            self.defragment(self.oldest)  # the data fits the quota only in compressed files
+            self.defragment(self.others[1])
+        away.start().wait_for_log("applied snapshot")
+        self.delete(b"/large/")
+        self.kv.put(b"tick", b"")
+        self.compact()
+        self.until("the cleanup", lambda: self.clients[away].status().dbSize < 12 * MIB)
+
     def test_long_keys_leave_nothing_behind(self):
         self.begin(Load(20, 16, share=0), QUOTA, MEMORY)
         self.client_fills_quota(key_bytes=2000, value_bytes=16)

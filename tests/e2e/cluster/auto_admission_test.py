@@ -74,6 +74,14 @@ class AdmissionTest(AutoCase):
         launch(members[2], new)
         self.assert_whole([*members, new])
 
+    def test_doctor_says_why_an_unreachable_member_waits(self):
+        members = self.found(self.planned(3))
+        wipe(members[2])
+        members[2].args += ["--initial-cluster-token", "another"]
+        members[2].launch()
+        self.report_where(
+            lambda report: "member_unreachable" in str(report) and DIFFERS in str(report), members)
+
     def test_members_with_different_tokens_found_no_cluster(self):
         members = self.planned(2)
         members[1].args += ["--initial-cluster-token", "another"]

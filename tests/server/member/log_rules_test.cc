@@ -146,7 +146,7 @@ class RevocationTest : public LogRulesTest {
 TEST_F(RevocationTest, RootWithAnOlderRevisionIsRefusedOnlyInALogWithoutEtcd) {
   EnableAuth();
   AddUser("alice");
-  EXPECT_FALSE(Revokes("root")) << "etcdd 6f185a9 wrote this, and kept the key";
+  EXPECT_FALSE(Revokes("root")) << "etcdd 0.2 wrote this, and kept the key";
   member_.options.joined_release = membership::NewestRelease(membership::kOwnLevel);
   Restart();
   EXPECT_TRUE(Revokes("root"));
@@ -261,7 +261,7 @@ TEST_F(LogRulesTest, ATagAbove32BitsIsReadAsItsWriterDid) {
         2, Field(2, Field(1, key) + "\x8a\x80\x80\x80\x10\x01" + std::string(behind_wide_tag)));
   };
   Commit(RequestKind::kTxn, txn("a", "b"));
-  EXPECT_TRUE(Has("b") && !Has("a")) << "as etcdd 6f185a9";
+  EXPECT_TRUE(Has("b") && !Has("a")) << "as etcdd 0.2";
   member_.options.joined_release = membership::NewestRelease(membership::kEtcd36);
   Restart();
   Commit(RequestKind::kTxn, txn("c", "d"));

@@ -22,7 +22,7 @@ spec:
   {{- if ne (toString $strategy.type) "OnDelete" }}
   # Without a partition, Kubernetes gives a deleted low pod the old revision again. Version 1.37
   # then deletes and creates that pod in an endless loop.
-  {{- $_ := set $strategy "rollingUpdate" ($strategy.rollingUpdate | default (dict "partition" 0)) }}
+  {{- $_ := set $strategy "rollingUpdate" (or $strategy.rollingUpdate (dict "partition" 0)) }}
   {{- end }}
   updateStrategy: {{- toYaml $strategy | nindent 4 }}
   selector:

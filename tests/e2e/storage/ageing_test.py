@@ -56,7 +56,7 @@ class AgeingTest(AgeingCase):
         self.check()
 
     def test_garbage_leaves_room_for_the_history_until_the_next_compaction(self):
-        self.begin(Load(20, 100_000, share=0.5), 64 * MIB, 256 * MIB, size=1)
+        self.begin(Load(20, 100_000, share=0.65), 64 * MIB, 256 * MIB, size=1)
         for _ in range(8):
             self.write((key, self.value()) for key in self.rng.sample(self.keys, 100))
             self.compact()

@@ -72,7 +72,7 @@ Findings Combine(const std::vector<Findings>& all) {
   server::ConditionList& conditions = *report.overview.mutable_conditions();
   const int found = conditions.size();
   const auto is_silent = [](const Findings& each) { return each.member_id == 0; };
-  // Unreachable members explain as many silent endpoints. They do not explain why a member waits.
+  // Unreachable members explain as many silent endpoints.
   const bool is_silence_explained =
       std::ranges::count_if(all, is_silent) <=
       std::ranges::count(conditions, "member_unreachable", &v1::Condition::name);
@@ -82,7 +82,7 @@ Findings Combine(const std::vector<Findings>& all) {
       for (const v1::Condition& each : other.overview.conditions()) {
         if (is_silent(report)) {
           server::MergeCondition(each, &conditions);
-        } else if (!is_silence_explained || each.name() == "member_waits") {
+        } else if (!is_silence_explained) {
           AddCondition(kEndpointUnreachable, 0, each.detail(), &conditions);
         }
       }

@@ -79,8 +79,8 @@ class AdmissionTest(AutoCase):
         wipe(members[2])
         members[2].args += ["--initial-cluster-token", "another"]
         members[2].launch()
-        self.report_where(
-            lambda report: "member_unreachable" in str(report) and DIFFERS in str(report), members)
+        self.report_where(lambda report: ["member_unreachable"] == [
+            each["name"] for each in report["conditions"] if DIFFERS in each["detail"]], members)
 
     def test_members_with_different_tokens_found_no_cluster(self):
         members = self.planned(2)

@@ -36,7 +36,7 @@ def load_tests(_loader, found, _pattern):
 class AvailabilityTest(ReleaseTest):
     def test_ten_rollouts(self):
         """The first begins while no pod has been ready for minReadySeconds. The second begins
-        while that is true of pod 0 alone."""
+        while only pod 0 is that young."""
         self.install()
         for number in range(1, 11):
             self.roll(f"rollout {number}", setting("podAnnotations.rollout", str(number)))

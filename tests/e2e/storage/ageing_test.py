@@ -81,6 +81,7 @@ class AgeingTest(AgeingCase):
     def test_long_keys_leave_nothing_behind(self):
         self.begin(Load(20, 16, share=0), QUOTA, MEMORY)
         self.client_fills_quota(key_bytes=2000, value_bytes=16)
+        self.compact()  # as in etcd, a compaction keeps the tombstones of its own revision
         self.check()
 
     def test_long_keys_and_their_tombstones_fit_the_disk(self):

@@ -152,7 +152,7 @@ class ClusterTest(case.ProcessesTest):
         for number in range(1, 301):
             self.clients[leader].put(b"k", b"%d" % number)
         self.clients[leader].grant(1000, lease_id=77)
-        leader.wait_for_log("saved snapshot")
+        self.truncate_log(leader)
         lagging.start()
         self.assertIn("applied snapshot", lagging.messages())
         self.assertEqual(self.clients[lagging].value(b"k"), b"300")

@@ -73,6 +73,15 @@ class ClusterTest(MemberTest):
             return None
         return self.until("a put", put)
 
+    def truncate_log(self, m, metadata=()):
+        """Waits for a raft snapshot of all that the member has applied. It changes no key."""
+        # A running snapshot may be older, and the next one needs new entries.
+        wanted = m.messages().count("saved snapshot") + 2
+        request = api.message("DeleteRangeRequest")(key=b"no such key")
+        self.until("a raft snapshot", lambda: (
+            self.clients[m].DeleteRange(request, timeout=10, metadata=metadata)
+            and m.messages().count("saved snapshot") >= wanted))
+
     def same_hashes(self, members):
         def same():
             replies = [self.clients[m].hash_kv() for m in members]

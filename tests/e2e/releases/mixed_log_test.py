@@ -101,6 +101,7 @@ class MixedLogTest(MixedCase):
         ours, = cluster.members
         for _ in range(400):  # so that the new member needs an image
             self.clients[ours].put(b"k", b"v")
+        self.truncate_log(ours)
         etcd = self.add(cluster, kind_of(self.release), (*ETCD_FLAGS, *self.flags))
         self.assertIn("applied snapshot", etcd.messages())
         logins.turn_on(self.clients[ours])

@@ -8,7 +8,7 @@ from chaos_case import SLOW, ChaosCase
 from released import COMMITS, program as released_program
 
 FLAGS = ("--snapshot-count", "100", "--snapshot-catchup-entries", "50")
-# After these writes the log no longer has what a stopped member lacks.
+# More than the entries that stay behind a snapshot.
 _WRITES_TO_LAG = 250
 
 
@@ -32,13 +32,18 @@ class RollingUpgradeTest(ChaosCase):
             for m in cluster.members:
                 if m is not victim:
                     self.change(m, others, load)
-            victim.kill()
-            load.progress(_WRITES_TO_LAG)
-            victim.program = behind
-            self.restart(victim)
-            self.until("a snapshot", lambda victim=victim: "applied snapshot" in victim.messages())
+            # For a second after it has sent a snapshot, the leader keeps all later entries.
+            self.until("a snapshot", lambda: self.gets_a_snapshot(victim, behind, cluster, load))
             load.progress(20)
         self.finish(cluster, load)
+
+    def gets_a_snapshot(self, m, program, cluster, load):
+        m.kill()
+        load.progress(_WRITES_TO_LAG)
+        self.truncate_log(self.leader_of(cluster))
+        m.program = program
+        self.restart(m)
+        return "applied snapshot" in m.messages()
 
     def change(self, m, program, load):
         self.assertEqual(m.terminate(), 0)

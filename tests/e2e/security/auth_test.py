@@ -92,7 +92,7 @@ class AuthTest(ProcessesTest):
         add_user(self.clients[leader], "bob", root)
         for i in range(300):
             self.put(self.clients[leader], b"k%d" % i, root)
-        leader.wait_for_log("saved snapshot")
+        self.truncate_log(leader, root)
         # It has to take in an image, in which there is a user it has not heard of.
         lost.start()
         self.assertIn("applied snapshot", lost.messages())

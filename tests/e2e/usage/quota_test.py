@@ -139,9 +139,7 @@ class QuotaTest(UsageCase):
         self.ask(leader, "quota", "set", "/a/", "--history-bytes", "10kB")
         for _ in range(101):
             self.clients[leader].put(b"/a/k", b"v" * 96)
-        # A snapshot begins only when an entry is applied and the one before has ended.
-        self.until("a short log", lambda: self.clients[leader].put(b"other", b"") and
-                   leader.messages().count("saved snapshot") >= 2)
+        self.truncate_log(leader)
         away.start().wait_for_log("applied snapshot")
         leader.kill()
         leader.start()

@@ -19,8 +19,6 @@ namespace {
 
 // With less spare disk space, garbage goes although that is expensive.
 constexpr uint64_t kRoomyDiskBytes = 128 << 20;
-// A size above the goal is taken this part below it, so that the next hints have less to do.
-constexpr uint64_t kBelowGoalParts = 8;
 // So many small tables in a row of the other family are joined.
 constexpr size_t kSmallTablesMax = 16;
 constexpr uint64_t kSmallTableBytes = 1 << 20;
@@ -132,18 +130,15 @@ class GarbageRemover {
         TableSteps(files, *parts_.regions->ends(), cleanup_.key_bucket_end);
     uint64_t garbage = 0;
     for (const CleanupStep& step : steps) garbage += step.freed_bytes;
-    const uint64_t goal = cleanup_.size_goal_bytes;
-    const bool is_above_goal = files.size + files.blob_file_size > goal;
     const auto needs_room = [&] {
       return parts_.space->SpareBytes() < std::max(kRoomyDiskBytes, 2 * garbage) ||
-             (is_above_goal &&
-              BytesInUse(FilesOf(parts_.families.key)) > goal - goal / kBelowGoalParts);
+             BytesInUse(FilesOf(parts_.families.key)) > cleanup_.size_goal_bytes;
     };
     // Deletions reach the last level if they overlap nothing, or if a view keeps their records.
     const rocksdb::CompactRangeOptions& options = cleanup_.unseen_up_to == 0 ? merge_ : rewrite_;
     for (const CleanupStep& step : steps) {
-      const bool may_help = step.may_help || HasLoadedTable(step);
-      if (!cleanup_.thorough && !step.pays && !(may_help && needs_room())) continue;
+      const bool pays = step.pays || HasLoadedTable(step);
+      if (!cleanup_.thorough && !pays && !(step.may_help && needs_room())) continue;
       if (!Fits(step.written_bytes)) continue;
       if (Compact(parts_.families.key, options, {{step.first, step.last}})) {
         garbage -= step.freed_bytes;
@@ -207,7 +202,8 @@ class GarbageRemover {
            table.num_deletions > 0;
   }
 
-  // A Loader's tables hold large values too, so one deletion can free much of them.
+  // A Loader's tables hold large values too, so one deletion can free much of them. One rewrite
+  // moves those values to blob files.
   bool HasLoadedTable(const CleanupStep& step) const {
     return std::ranges::any_of(loaded_tables_, [&](const TableRange& table) {
       return table.first <= step.last && step.first <= table.last;

@@ -24,6 +24,8 @@ constexpr uint64_t kPartsPerHint = 20;
 constexpr uint64_t kBytesPerHintMax = 8 << 20;
 // The backend guesses its garbage from numbers of records. This bounds what a wrong guess leaves.
 constexpr uint64_t kStoredPerLiveByteMax = 2;
+// Less garbage than this is too expensive to remove.
+constexpr uint64_t kLivePerGarbageByte = 20;
 constexpr uint64_t kRecordOverheadBytes = 32;  // beside key and value, about
 
 std::shared_ptr<Backend> BackendOf(const StoreState& state) {
@@ -201,6 +203,9 @@ void Compaction::Finish() {
     state_->unhinted_bytes_ = 0;
     live_bytes += state_->index_->UsageOf({}, {}).all_bytes();
   }
+  // A goal below the live data makes every hint rewrite all tables. Only a full store needs it.
+  const uint64_t goal_min = live_bytes + live_bytes / kLivePerGarbageByte;
+  if (goal_min < state_->options_.almost_full_bytes) goal_bytes = std::max(goal_bytes, goal_min);
   backend->CompactHint(EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}),
                        std::min(goal_bytes, kStoredPerLiveByteMax * live_bytes));
 }

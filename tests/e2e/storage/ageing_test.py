@@ -62,6 +62,23 @@ class AgeingTest(AgeingCase):
             self.compact()
             self.until("the cleanup", lambda: self.kv.status().dbSize < 0.76 * self.quota)
 
+    def test_much_history_does_not_cause_rewrites_of_old_data(self):
+        self.begin(Load(20, 500, share=0.5), 32 * MIB, 256 * MIB, size=1)
+        self.compact()
+        self.defragment(self.oldest)
+        old = database_files(self.oldest)
+        for _ in range(2):
+            self.write((key, self.value()) for key in self.rng.sample(self.keys, 250))
+            for _ in range(130):
+                self.kv.put(b"hot", self.rng.randbytes(100_000))
+            self.compact()
+            self.until("the cleanup", lambda: self.kv.status().dbSize < 20 * MIB)
+        files = {}
+        while files != (files := database_files(self.oldest)):
+            time.sleep(2)
+        kept = sum(old.get(path, 0) for path in files)
+        self.assertGreater(kept, sum(old.values()) / 2)
+
     def test_garbage_in_a_received_snapshot_does_not_fill_the_quota(self):
         self.begin(Load(20, 16, share=0), 32 * MIB, 256 * MIB,
                    flags=["--snapshot-count=10", "--snapshot-catchup-entries=5"])
@@ -72,6 +89,7 @@ class AgeingTest(AgeingCase):
             self.write((self.name(b"/small/", 20), bytes(3000)) for _ in range(300))
             self.defragment(self.oldest)  # the data fits the quota only in compressed files
             self.defragment(self.others[1])
+        self.compact()
         away.start().wait_for_log("applied snapshot")
         self.delete(b"/large/")
         self.kv.put(b"tick", b"")

@@ -63,7 +63,7 @@ class AgeingTest(AgeingCase):
             self.until("the cleanup", lambda: self.kv.status().dbSize < 0.76 * self.quota)
 
     def test_much_history_does_not_cause_rewrites_of_old_data(self):
-        self.begin(Load(20, 500, share=0.5), 32 * MIB, 256 * MIB, size=1)
+        self.begin(Load(20, 500, share=0.56), 32 * MIB, 256 * MIB, size=1)
         self.compact()
         self.defragment(self.oldest)
         old = database_files(self.oldest)

@@ -150,5 +150,11 @@ def apply_remedy(site, condition):
             site.mount(m)
         if re.search(r"key.file|that key back", words):
             m.key_file.write_text(site.key)
-        if "--accept-loss" in words and m.mount.is_symlink() and m.key_file.read_text() == site.key:
+        if not m.mount.is_symlink() or m.key_file.read_text() != site.key:
+            return
+        if named := re.search(r"prune URL (--timeline ([^ `]+)[^`]*)", words):
+            # Several members report the same timeline.
+            if named[2] in site.backup(m, "list"):
+                site.backup(m, "prune", *named[1].split(), "--yes")
+        elif "--accept-loss" in words and "several clusters" not in str(site.examine()):
             site.backup(m, "prune", "--accept-loss")

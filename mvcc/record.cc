@@ -134,6 +134,10 @@ std::optional<RecordFields> DecodeRecord(std::string_view bytes) {
 
 bool IsCanonicalRecord(std::string_view bytes, const RecordFields& fields) {
   if (fields.key.empty()) return false;
+  // The tenth byte of a negative number has bits that the decoder ignores.
+  if ((fields.create_revision | fields.mod_revision | fields.version | fields.lease) < 0) {
+    return EncodeRecord(fields).view() == bytes;
+  }
   // Equal length and ascending order of all fields present leave no room for anything else.
   const size_t size = BytesFieldSize(fields.key) + IntFieldSize(fields.create_revision) +
                       IntFieldSize(fields.mod_revision) + IntFieldSize(fields.version) +

@@ -80,8 +80,13 @@ bool ReadNumber(const std::string& text, std::string* whole) {
 class DocumentReader final : public YAML::EventHandler {
  public:
   YamlValue TakeRoot() { return std::move(root_); }
+  bool is_stuck() const { return is_stuck_; }
 
-  void OnDocumentStart(const YAML::Mark& /*mark*/) override {}
+  // At a comma outside brackets, the library reports empty documents without end.
+  void OnDocumentStart(const YAML::Mark& mark) override {
+    is_stuck_ = std::exchange(start_, mark.pos) == mark.pos;
+    if (is_stuck_) Refuse(mark, "did not find expected node content. Remove the comma");
+  }
   void OnDocumentEnd() override {}
 
   void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
@@ -230,6 +235,8 @@ class DocumentReader final : public YAML::EventHandler {
   YamlValue root_;
   std::vector<Open> open_;
   std::map<YAML::anchor_t, Node> anchors_;
+  int start_ = -1;  // of the last document
+  bool is_stuck_ = false;
   size_t values_ = 0;
   size_t bytes_ = 0;
 };
@@ -252,8 +259,9 @@ std::string TabAdvice(const std::string& text, const YAML::Mark& error) {
   return "";
 }
 
-// etcd never reads these, so nothing in them is an error.
-YamlValue LaterDocument(YAML::Parser& parser) {
+// etcd never reads these, so nothing in them is an error. But a comma after an empty first
+// document belongs to that one, and the member must not start without its settings.
+YamlValue LaterDocument(YAML::Parser& parser, const YamlValue& first) {
   DocumentReader reader;
   YamlValue later;
   try {
@@ -261,6 +269,7 @@ YamlValue LaterDocument(YAML::Parser& parser) {
       later = reader.TakeRoot();
     }
   } catch (const YAML::Exception&) {
+    if (first.kind == YamlKind::kNull && reader.is_stuck()) throw;
     later.kind = YamlKind::kText;
   }
   return later;
@@ -285,7 +294,9 @@ absl::StatusOr<YamlFile> ParseYaml(std::string_view text) {
   try {  // the library's exceptions end here
     YAML::Parser parser(input);
     parser.HandleNextDocument(reader);
-    return YamlFile{reader.TakeRoot(), LaterDocument(parser)};
+    YamlValue first = reader.TakeRoot();
+    YamlValue later = LaterDocument(parser, first);
+    return YamlFile{std::move(first), std::move(later)};
   } catch (const YAML::Exception& error) {
     return absl::InvalidArgumentError(error.what() + TabAdvice(lines, error.mark));
   }

@@ -175,6 +175,12 @@ TEST(Advice, ADurationNeedsAUnit) {
               ElementsAre(AllOf(HasSubstr("means 20 nanoseconds"), says)));
 }
 
+TEST(Advice, ALeadingCommaDoesNotHideTheSettings) {
+  for (const char* text : {"\n,name: a\n", "# first\n, name: a\n", "---\n,name: a\n"}) {
+    EXPECT_THAT(RefusalOf(text), HasSubstr("line 2: did not find expected node content")) << text;
+  }
+}
+
 TEST(Advice, ATabIsNamedWithItsLine) {
   for (const char* text : {"socket-options:\n\treuse-port: true\n", "name: a\n\tdata-dir: d\n",
                            "socket-options:\n  \treuse-port: true\n", "log-outputs:\n\t- stderr\n",

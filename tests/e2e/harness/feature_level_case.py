@@ -49,13 +49,6 @@ class FeatureLevelCase(MixedCase, BackupTest):
     def until_logged(self, m, sentence):
         self.until(sentence, lambda: sentence in m.log_text())
 
-    def cut_log(self, m):
-        """Whoever lags needs an image after this."""
-        def cut():
-            self.put_somewhere([m], b"filler", b"")
-            return m.messages().count("saved snapshot") >= 3
-        self.until("snapshots", cut)
-
     def stopped_learner(self, cluster, kind):
         """A learner that has run, and whose next start is up to the test."""
         learner = self.announce(cluster, kind, ())

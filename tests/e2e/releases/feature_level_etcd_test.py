@@ -30,7 +30,7 @@ class EtcdTest(FeatureLevelCase):
 
     def test_a_lagging_member_gets_no_database(self):
         leader, behind = self.lagging_member(*SHORT_LOG)
-        self.cut_log(leader)
+        self.truncate_log(leader)
         behind.launch()
         self.until_logged(leader, "the cluster uses feature level 3, and the member runs etcd")
         self.assertNotIn("applied snapshot", behind.messages())

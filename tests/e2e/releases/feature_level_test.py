@@ -82,7 +82,7 @@ class OlderEtcddTest(FeatureLevelCase):
 
     def test_a_lagging_member_takes_no_image(self):
         leader, behind = self.lagging_member(*SHORT_LOG)
-        self.cut_log(leader)
+        self.truncate_log(leader)
         behind.launch()
         self.until_logged(behind, AT_THE_IMAGE)
         self.until_logged(leader, "a member is too old for the cluster's feature level")

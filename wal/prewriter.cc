@@ -17,8 +17,9 @@ constexpr uint64_t kLeadSteps = 2;
 // Zeros save a sync one journal commit, which writes 12 KiB or more on ext4 and takes one more
 // round trip to the disk. For syncs of this size, the zeros cost more than that.
 constexpr uint64_t kLongSyncBytes = 20 << 10;
-// The mean follows about so many syncs.
-constexpr uint64_t kSyncsInMean = 32;
+// The mean follows about so many syncs. It must outlast the pause between two bursts of large
+// syncs, or the second burst overwrites zeros that were written for small ones.
+constexpr uint64_t kSyncsInMean = 128;
 constexpr char kZeros[64 * 1024] = {};
 
 uint64_t RoundUpToPage(uint64_t offset) {
@@ -64,6 +65,8 @@ absl::Status Prewriter::Claim(uint64_t end) {
 
 void Prewriter::NoteSync() {
   absl::MutexLock lock(&mutex_);
+  // A sync that reaches no new block needs no journal commit, so zeros save it nothing.
+  if (RoundUpToPage(claimed_) == RoundUpToPage(synced_)) return;
   const uint64_t bytes = claimed_ - std::exchange(synced_, claimed_);
   mean_sync_bytes_ = (mean_sync_bytes_ * (kSyncsInMean - 1) + bytes) / kSyncsInMean;
 }

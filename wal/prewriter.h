@@ -84,7 +84,7 @@ class Prewriter : public std::enable_shared_from_this<Prewriter> {
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   bool resting_ ABSL_GUARDED_BY(mutex_) = false;  // Claim wakes it
   uint64_t claimed_ ABSL_GUARDED_BY(mutex_);  // only grows
-  uint64_t synced_ ABSL_GUARDED_BY(mutex_);   // claimed_ at the last sync
+  uint64_t synced_ ABSL_GUARDED_BY(mutex_);   // claimed_ at the last sync that reached a new block
   uint64_t next_ ABSL_GUARDED_BY(mutex_);     // where the next step begins; only grows
   uint64_t mean_sync_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   std::optional<Range> step_ ABSL_GUARDED_BY(mutex_);  // the one in flight

@@ -95,11 +95,11 @@ TEST_F(PrewriterTest, RestsWhenFarEnoughAheadAndKeepsThePaceOfTheAppends) {
   }
 }
 
-TEST_F(PrewriterTest, RestsWhileSyncsAreLarge) {
+TEST_F(PrewriterTest, RestsWhileMostBytesAreInLargeSyncs) {
   auto file = fs_.Open(kPath, base::OpenMode::kReadWrite);
   ASSERT_TRUE(file.ok());
   const PrewriteOptions options{kPageBytes, absl::Milliseconds(2), 32 * kPageBytes};
-  auto prewriter = std::make_shared<Prewriter>(*std::move(file), strand_, options, 0, 16 << 20);
+  auto prewriter = std::make_shared<Prewriter>(*std::move(file), strand_, options, 0, 32 << 20);
   uint64_t end = 0;
   const auto append = [&](int count, uint64_t bytes) {
     for (int i = 0; i < count; ++i) {
@@ -111,12 +111,15 @@ TEST_F(PrewriterTest, RestsWhileSyncsAreLarge) {
     }
   };
   prewriter->Start();
-  append(40, 64 << 10);
+  append(100, 64 << 10);
   const auto before = fs_.Count(FileOp::kWrite);
-  append(40, 64 << 10);
+  for (int burst = 0; burst < 5; ++burst) {
+    append(36, 40 << 10);
+    append(150, 700);  // most of these stay within a block
+  }
   EXPECT_FALSE(prewriter->pays());
   EXPECT_EQ(fs_.Count(FileOp::kWrite), before);
-  append(40, 300);
+  append(1000, 700);
   EXPECT_TRUE(prewriter->pays());
   EXPECT_GT(fs_.Count(FileOp::kWrite), before);
 }

@@ -21,7 +21,9 @@ constexpr size_t kHashStepBytes = 1 << 20;
 // To give space back costs a flush, so it waits until this part of the store is removed, or so
 // many bytes.
 constexpr uint64_t kPartsPerHint = 20;
-constexpr uint64_t kBytesPerHintMax = 8 << 20;
+constexpr uint64_t kBytesPerHint = 8 << 20;
+// It also writes a small table for each region with deletions, so a large store waits for more.
+constexpr uint64_t kPartsPerHintMax = 100;
 // The backend guesses its garbage from numbers of records. This bounds what a wrong guess leaves.
 constexpr uint64_t kStoredPerLiveByteMax = 2;
 // Less garbage than this is too expensive to remove.
@@ -180,8 +182,9 @@ void Compaction::Finish() {
   phase_ = Phase::kFinished;
   const std::shared_ptr<Backend> backend = BackendOf(*state_);
   const bool is_almost_full = backend->SizeBytes() > state_->options_.almost_full_bytes;
+  const uint64_t used = backend->SizeInUseBytes();
   const uint64_t bytes_min =
-      is_almost_full ? 0 : std::min(backend->SizeInUseBytes() / kPartsPerHint, kBytesPerHintMax);
+      is_almost_full ? 0 : std::clamp(kBytesPerHint, used / kPartsPerHintMax, used / kPartsPerHint);
   uint64_t live_bytes = state_->inventory_.records * kRecordOverheadBytes;
   uint64_t goal_bytes = state_->options_.almost_full_bytes;
   {

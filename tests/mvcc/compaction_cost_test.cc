@@ -26,7 +26,9 @@ class CountingBackend : public MemBackend {
     ++hints;
     MemBackend::CompactHint(end, goal);
   }
+  uint64_t SizeInUseBytes() const override { return MemBackend::SizeInUseBytes() + old_bytes; }
 
+  uint64_t old_bytes = 0;
   mutable int scanned = 0;
   int hints = 0;
 };
@@ -100,6 +102,15 @@ TEST_F(CompactionCostTest, NoHashIsMadeOfWhatTheNextCompactionHasBegunToRemove) 
 TEST_F(CompactionCostTest, SpaceIsAskedForWhenATwentiethIsRemoved) {
   for (int round = 1; round <= 4; ++round) {
     for (int key = 0; key < kKeys * 3 / 100; ++key) Replace(key);
+    CompactAll();
+    EXPECT_EQ(counts_->hints, round / 2);
+  }
+}
+
+TEST_F(CompactionCostTest, ALargeStoreAsksForSpaceWhenAHundredthIsRemoved) {
+  counts_->old_bytes = 1500 << 20;
+  for (int round = 1; round <= 2; ++round) {
+    for (int i = 0; i < 10; ++i) Put("large", std::string(1 << 20, 'v'));
     CompactAll();
     EXPECT_EQ(counts_->hints, round / 2);
   }

@@ -6,7 +6,8 @@
 Rows; each disk also has a limit of 3,000 writes a second:
   steady-25, steady-40, steady-125   a fixed rate of large puts, at so many MiB/s
   full-25          as many puts as the disk takes, 64 outstanding
-  quiet, quiet-10x a store of 300 or 3,000 MiB. Few keys change, and it is compacted 20 times
+  quiet, quiet-10x a store of 300 or 3,000 MiB. Few keys change, and it is compacted 20 times.
+                   The round ends with the last compaction, which can take minutes
   cluster          steady-25 with three members
   snapshot         a follower returns, and needs a snapshot of 100 MiB
   backup           base backups and restore tests of 50 MiB, one after the other. The archive is
@@ -63,6 +64,7 @@ _COLUMNS = {"puts/s": 0, "p50 ms": 1, "p99 ms": 1, "longest ms": 0, "disk bytes 
             "restore tests": 0}
 _OBJECT_BYTES = 2048
 _COMPACTIONS = 20
+_COMPACTIONS_SECONDS_MAX = 3600
 _SETTLE_SECONDS_MAX = 120
 
 
@@ -77,8 +79,9 @@ def _write(client: api.Client, prefix: bytes, numbers: Iterable[int], size: int)
     return len(puts) * size
 
 
-def _change_and_compact(client: api.Client, objects: int, seconds: float) -> int:
-    """Each round stands for five minutes of Kubernetes. Returns the bytes of the values."""
+def _change_and_compact(client: api.Client, objects: int, seconds: float) -> tuple:
+    """Each round stands for five minutes of Kubernetes. Returns the bytes of the values, and a
+    call that ends when all compactions have finished."""
     began, choice, sent = time.monotonic(), random.Random(1), 0
     for done in range(_COMPACTIONS):
         time.sleep(max(0, began + done * seconds / _COMPACTIONS - time.monotonic()))
@@ -87,8 +90,10 @@ def _change_and_compact(client: api.Client, objects: int, seconds: float) -> int
             sent += _write(client, b"object", choice.sample(range(objects), 50), _OBJECT_BYTES)
         for _ in range(30):
             sent += _write(client, b"lease", range(50), 512)
-        client.compact(revision, physical=False)
-    return sent
+        if done + 1 < _COMPACTIONS:
+            client.compact(revision, physical=False)
+    return sent, client.Compact.future(api.CompactionRequest(revision=revision, physical=True),
+                                       timeout=_COMPACTIONS_SECONDS_MAX)
 
 
 def _rejoin(follower: member.Member) -> float:
@@ -129,7 +134,7 @@ def _send_puts(client: api.Client, row: Row, may_end: Callable[[], bool]) -> lis
 
 
 def _settle(disks: Iterable[limited_cluster.Disk]) -> None:
-    """Waits until the members have written what the preparation left them."""
+    """Waits until the members have finished their background writes."""
     over, before = member.deadline(_SETTLE_SECONDS_MAX), -sys.maxsize
     while (now := sum(disk.written_bytes() for disk in disks)) - before > 1 << 19 and not over():
         before = now
@@ -165,15 +170,22 @@ def _measure(name: str, row: Row, disks: dict) -> dict:
         changes = (pool.submit(_change_and_compact, client, objects, row.seconds)
                    if name.startswith("quiet") else None)
         latencies = _send_puts(client, row, lambda: all(f.done() for f in (rejoin, changes) if f))
-    seconds = time.monotonic() - began
+        seconds = time.monotonic() - began
+        sent = len(latencies) * row.value_bytes
+        if changes:  # a server whose compactions fall behind has not yet written their bytes
+            changed_bytes, compactions = changes.result()
+            sent += changed_bytes
+            compactions.result()
+            _settle(disks.values())
+    whole_seconds = time.monotonic() - began
     written, cpu_s, tests = map(max, zip(*(
         [new - old for new, old in zip(_counters(*each), earlier)]
         for each, earlier in zip(disks.items(), before))))
-    sent = len(latencies) * row.value_bytes + (changes.result() if changes else 0)
     return {"puts/s": len(latencies) / seconds, "p50 ms": statistics.median(latencies),
             "p99 ms": latencies[len(latencies) * 99 // 100], "longest ms": latencies[-1],
-            "disk bytes a byte": written / sent, "disk GB a day": written / seconds * 86400 / 1e9,
-            "% of a core": cpu_s / seconds * 100,
+            "disk bytes a byte": written / sent,
+            "disk GB a day": written / whole_seconds * 86400 / 1e9,
+            "% of a core": cpu_s / whole_seconds * 100,
             "resident MiB": max(tls_cluster.usage(m.process.pid).resident_bytes
                                 for m in disks) / 2**20,
             **({"snapshot s": rejoin.result()} if rejoin else {}),

@@ -175,6 +175,7 @@ def _measure(name: str, row: Row, disks: dict) -> dict:
         if changes:  # a server whose compactions fall behind has not yet written their bytes
             changed_bytes, compactions = changes.result()
             sent += changed_bytes
+            print("waiting for the last compaction", file=sys.stderr)
             compactions.result()
             _settle(disks.values())
     whole_seconds = time.monotonic() - began
@@ -184,7 +185,7 @@ def _measure(name: str, row: Row, disks: dict) -> dict:
     return {"puts/s": len(latencies) / seconds, "p50 ms": statistics.median(latencies),
             "p99 ms": latencies[len(latencies) * 99 // 100], "longest ms": latencies[-1],
             "disk bytes a byte": written / sent,
-            "disk GB a day": written / whole_seconds * 86400 / 1e9,
+            **({"disk GB a day": written / seconds * 86400 / 1e9} if name == "day" else {}),
             "% of a core": cpu_s / whole_seconds * 100,
             "resident MiB": max(tls_cluster.usage(m.process.pid).resident_bytes
                                 for m in disks) / 2**20,

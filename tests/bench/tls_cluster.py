@@ -81,7 +81,7 @@ def exit_with(main: Callable[[], int | None]) -> None:
     """Runs a script. If a program fails, it says why and exits with 1: that is no result."""
     try:
         sys.exit(main())
-    except (OSError, subprocess.CalledProcessError) as error:
+    except (AssertionError, OSError, subprocess.CalledProcessError) as error:
         sys.exit(f"no result: {error}")
     except KeyboardInterrupt:
         sys.exit("no result: interrupted")

@@ -73,5 +73,6 @@ find_package(yaml-cpp REQUIRED)
 find_package(ZLIB REQUIRED)
 pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)
+find_library(LZ4_LIBRARY lz4 REQUIRED)  # its pkg-config file asks for xxHash, which is not needed
 pkg_check_modules(libzstd REQUIRED IMPORTED_TARGET libzstd)
 find_package(GTest REQUIRED)

@@ -5,7 +5,6 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "snap/db_file.h"
 
 namespace etcdd::snap {
 namespace {
@@ -34,10 +33,19 @@ absl::Status Snapshotter::Save(const Snapshot& snapshot) {
   const std::string name = FormatSnapshotName(snapshot.id);
   const std::string draft = base::JoinPath(dir_, absl::StrCat("tmp-", name, ".part"));
   ETCDD_ASSIGN_OR_RETURN(auto file, fs_.Open(draft, base::OpenMode::kTruncate));
-  DbFileWriter writer(fs_, {&clock_, hooks_.on_sync, nullptr}, draft, base::JoinPath(dir_, name),
-                      std::move(file));
-  ETCDD_RETURN_IF_ERROR(writer.Append(content));
-  ETCDD_RETURN_IF_ERROR(writer.Commit());
+  absl::Status status = file->WriteAt(0, content);
+  if (status.ok()) {
+    const absl::Duration sync_begin = clock_.Monotonic();
+    status = file->Sync();
+    Report(hooks_.on_sync, clock_.Monotonic() - sync_begin);
+  }
+  file.reset();
+  if (status.ok()) status = fs_.Rename(draft, base::JoinPath(dir_, name));
+  if (!status.ok()) {
+    fs_.RemoveFile(draft).IgnoreError();  // the next start removes what stays
+    return status;
+  }
+  ETCDD_RETURN_IF_ERROR(fs_.SyncDir(dir_));
   Report(hooks_.on_save, clock_.Monotonic() - begin);
   return absl::OkStatus();
 }

@@ -23,6 +23,10 @@ void CheckOptions(const Options& options) {
   ETCDD_CHECK(options.segment_bytes > 0);
 }
 
+uint64_t FreeBytes(const Options& options) {
+  return options.disk_free_bytes ? options.disk_free_bytes() : UINT64_MAX;
+}
+
 // AlreadyExists for a log. The operator's own files may share its disk.
 absl::Status CheckVacant(base::FileSystem& fs, const std::string& dir) {
   ETCDD_ASSIGN_OR_RETURN(const auto names, base::Contents(fs, dir));
@@ -36,10 +40,13 @@ absl::Status CheckVacant(base::FileSystem& fs, const std::string& dir) {
 
 // Copies `segment` to its name + ".broken" (an earlier copy is replaced), cuts it to `valid_end`
 // bytes and syncs both. The caller has found the record behind `valid_end` torn, not damaged.
-absl::Status CutTornTail(base::FileSystem& fs, Segment& segment, uint64_t valid_end) {
+absl::Status CutTornTail(base::FileSystem& fs, const Options& options, Segment& segment,
+                         uint64_t valid_end) {
   ETCDD_LOG(kInfo, "repairing", {{"path", segment.path}, {"offset", valid_end}});
-  // The evidence first: only then may the original lose it.
-  ETCDD_RETURN_IF_ERROR(base::CopyFile(fs, *segment.file, segment.path + ".broken"));
+  // The evidence first: only then may the original lose it. But the copy must not fill the disk.
+  if (FreeBytes(options) / 2 > options.segment_bytes) {
+    ETCDD_RETURN_IF_ERROR(base::CopyFile(fs, *segment.file, segment.path + ".broken"));
+  }
   ETCDD_RETURN_IF_ERROR(segment.file->Truncate(valid_end));
   ETCDD_RETURN_IF_ERROR(segment.file->Sync());
   ETCDD_LOG(kInfo, "repaired", {{"path", segment.path}, {"offset", valid_end}});
@@ -64,7 +71,7 @@ absl::StatusOr<Replayed> ReplayAndRepair(base::FileSystem& fs, const Options& op
   ETCDD_ASSIGN_OR_RETURN(Replayed replayed, ReplaySegments(segments, dir, start, visit));
   ETCDD_RETURN_IF_ERROR(CheckSyncedEnd(fs, options.synced_end_path, dir, replayed.summary.end));
   if (!replayed.end.torn) return replayed;
-  ETCDD_RETURN_IF_ERROR(CutTornTail(fs, segments.back(), replayed.end.offset));
+  ETCDD_RETURN_IF_ERROR(CutTornTail(fs, options, segments.back(), replayed.end.offset));
   ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir));
   // Once: what is read back now must be whole. Its entries are those that were visited.
   ETCDD_ASSIGN_OR_RETURN(replayed, ReplaySegments(segments, dir, start, IgnoreEntries));
@@ -95,7 +102,8 @@ absl::Status WriteAgain(base::File& tail, uint64_t end) {
 absl::Status PrepareTail(const Options& options, base::File& tail, uint64_t end) {
   ETCDD_RETURN_IF_ERROR(tail.Truncate(end));
   if (!options.unsafe_no_fsync) ETCDD_RETURN_IF_ERROR(WriteAgain(tail, end));
-  ETCDD_RETURN_IF_ERROR(tail.Preallocate(std::max(options.segment_bytes, end)));
+  ETCDD_RETURN_IF_ERROR(
+      ReserveSegment(tail, end, std::max(options.segment_bytes, end), FreeBytes(options)));
   return options.unsafe_no_fsync ? absl::OkStatus() : tail.Sync();
 }
 
@@ -172,7 +180,8 @@ absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options o
 
   const std::string draft = base::JoinPath(dir, "first.tmp");
   const std::string path = base::JoinPath(dir, FormatSegmentName({}));
-  ETCDD_ASSIGN_OR_RETURN(auto file, CreateSegmentFile(fs, draft, options.segment_bytes));
+  ETCDD_ASSIGN_OR_RETURN(auto file,
+                         CreateSegmentFile(fs, draft, options.segment_bytes, FreeBytes(options)));
   RecordEncoder encoder(0);
   encoder.AddCrc();
   encoder.AddMetadata(metadata);
@@ -279,6 +288,23 @@ absl::Status PurgeSegments(base::FileSystem& fs, const std::string& dir, size_t 
   }
   ETCDD_RETURN_IF_ERROR(RemoveOldCopies(fs, dir));
   return purged ? fs.SyncDir(dir) : absl::OkStatus();
+}
+
+absl::Status FreeDiskSpace(base::FileSystem& fs, Options options, const std::string& dir,
+                           bool purges) {
+  options.background = nullptr;
+  options.disk_free_bytes = [] { return uint64_t{0}; };
+  ETCDD_ASSIGN_OR_RETURN(const SnapshotRecord start, NewestSnapshotRecord(fs, dir));
+  // This checks the log, locks the segments that a start needs, and empties 0.tmp.
+  ETCDD_ASSIGN_OR_RETURN(const Wal::Opened opened,
+                         Wal::Open(fs, std::move(options), dir, start, IgnoreEntries));
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs.List(dir));
+  for (const std::string& name : names) {
+    if (name != "1.tmp" && !name.ends_with(".wal.broken")) continue;
+    ETCDD_RETURN_IF_ERROR(fs.RemoveFile(base::JoinPath(dir, name)));
+  }
+  if (purges) ETCDD_RETURN_IF_ERROR(PurgeSegments(fs, dir, 1));
+  return opened.wal->Close();
 }
 
 absl::Status RemoveKeptSegments(base::FileSystem& fs, const std::string& dir, uint64_t kept_seq) {

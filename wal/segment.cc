@@ -81,12 +81,19 @@ absl::StatusOr<std::vector<Segment>> OpenSegments(base::FileSystem& fs, const st
   return segments;
 }
 
+absl::Status ReserveSegment(base::File& file, uint64_t end, uint64_t bytes, uint64_t free_bytes) {
+  constexpr uint64_t kFreeBytesPerReservedByte = 8;
+  const uint64_t reserved = std::min(bytes, end + free_bytes / kFreeBytesPerReservedByte);
+  ETCDD_RETURN_IF_ERROR(file.Preallocate(reserved));
+  return reserved < bytes ? file.Truncate(bytes) : absl::OkStatus();
+}
+
 absl::StatusOr<std::unique_ptr<base::File>> CreateSegmentFile(base::FileSystem& fs,
                                                               const std::string& path,
-                                                              uint64_t bytes) {
+                                                              uint64_t bytes, uint64_t free_bytes) {
   ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(path, base::OpenMode::kTruncate));
   ETCDD_RETURN_IF_ERROR(LockSegment(*file, path));
-  ETCDD_RETURN_IF_ERROR(file->Preallocate(bytes));
+  ETCDD_RETURN_IF_ERROR(ReserveSegment(*file, 0, bytes, free_bytes));
   return file;
 }
 

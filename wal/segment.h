@@ -53,9 +53,14 @@ absl::StatusOr<std::vector<Segment>> OpenSegments(base::FileSystem& fs, const st
                                                   const std::vector<SegmentName>& names,
                                                   SegmentAccess access);
 
+// Extends a file of `end` bytes to `bytes`. It preallocates at most an eighth of the disk's free
+// space, which the database needs too. The rest of the file is sparse.
+absl::Status ReserveSegment(base::File& file, uint64_t end, uint64_t bytes, uint64_t free_bytes);
+
 // Makes (or empties) the file `path`, locked, with `bytes` reserved.
 absl::StatusOr<std::unique_ptr<base::File>> CreateSegmentFile(base::FileSystem& fs,
                                                               const std::string& path,
-                                                              uint64_t bytes);
+                                                              uint64_t bytes,
+                                                              uint64_t free_bytes = UINT64_MAX);
 
 }  // namespace etcdd::wal

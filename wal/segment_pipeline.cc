@@ -28,6 +28,7 @@ struct SegmentPipeline::State {
   base::Strand* const strand;
   const uint64_t segment_bytes;
   const PrewriteOptions prewrite;
+  const std::function<uint64_t()> disk_free_bytes;  // may be null
 
   absl::Mutex mutex{};
   Phase phase ABSL_GUARDED_BY(mutex) = Phase::kIdle;
@@ -52,7 +53,8 @@ void SegmentPipeline::State::Make() {
 absl::StatusOr<SegmentPipeline::Prepared> SegmentPipeline::State::Create(uint64_t number) {
   Prepared prepared;
   prepared.path = base::JoinPath(dir, absl::StrCat(number % 2, ".tmp"));
-  ETCDD_ASSIGN_OR_RETURN(prepared.file, CreateSegmentFile(fs, prepared.path, segment_bytes));
+  const uint64_t free = disk_free_bytes ? disk_free_bytes() : UINT64_MAX;
+  ETCDD_ASSIGN_OR_RETURN(prepared.file, CreateSegmentFile(fs, prepared.path, segment_bytes, free));
   if (strand != nullptr && prewrite.chunk_bytes > 0) {
     ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(prepared.path, base::OpenMode::kReadWrite));
     prepared.prewriter =
@@ -62,8 +64,10 @@ absl::StatusOr<SegmentPipeline::Prepared> SegmentPipeline::State::Create(uint64_
 }
 
 SegmentPipeline::SegmentPipeline(base::FileSystem& fs, std::string dir, base::Strand* strand,
-                                 uint64_t segment_bytes, PrewriteOptions prewrite)
-    : state_(new State{fs, std::move(dir), strand, segment_bytes, prewrite}) {}
+                                 uint64_t segment_bytes, PrewriteOptions prewrite,
+                                 std::function<uint64_t()> disk_free_bytes)
+    : state_(new State{fs, std::move(dir), strand, segment_bytes, prewrite,
+                       std::move(disk_free_bytes)}) {}
 
 SegmentPipeline::~SegmentPipeline() {
   State& state = *state_;

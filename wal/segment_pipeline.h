@@ -8,6 +8,7 @@
 // inline when there is none.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -29,7 +30,8 @@ class SegmentPipeline {
   // `fs` and `strand` (may be null) must outlive the pipeline. Files in `dir` left over from an
   // earlier run are overwritten.
   SegmentPipeline(base::FileSystem& fs, std::string dir, base::Strand* strand,
-                  uint64_t segment_bytes, PrewriteOptions prewrite);
+                  uint64_t segment_bytes, PrewriteOptions prewrite,
+                  std::function<uint64_t()> disk_free_bytes);
   // Removes the file that was not taken.
   ~SegmentPipeline();
 

@@ -59,8 +59,8 @@ absl::Status Wal::StartBackgroundWork() {
       .chunk_bytes = options_.unsafe_no_fsync ? 0 : options_.prewrite_chunk_bytes,
       .pause = options_.prewrite_pause,
       .ahead_bytes = kPrewriteAheadBytes};
-  pipeline_ = std::make_unique<SegmentPipeline>(fs_, dir_, options_.background,
-                                                options_.segment_bytes, prewrite);
+  pipeline_ = std::make_unique<SegmentPipeline>(
+      fs_, dir_, options_.background, options_.segment_bytes, prewrite, options_.disk_free_bytes);
   pipeline_->Prepare();
   if (options_.background != nullptr && prewrite.chunk_bytes > 0 &&
       position_ < options_.segment_bytes) {

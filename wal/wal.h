@@ -50,6 +50,9 @@ struct Options {
 
   // A segment is cut at the end of the Save that reaches this size; it may be larger by that Save.
   uint64_t segment_bytes = 64'000'000;
+  // The free space of the log's disk. On a short disk only a part of each segment is preallocated.
+  // Called on any thread. Null: there is always space.
+  std::function<uint64_t()> disk_free_bytes;
   // Pre-writing: so many bytes of zeros are written and synced, then a pause. 0 bytes: off.
   uint64_t prewrite_chunk_bytes = 256 * 1024;
   absl::Duration prewrite_pause = absl::Milliseconds(2);
@@ -201,6 +204,10 @@ absl::StatusOr<Summary> ReadLog(base::FileSystem& fs, const std::string& dir,
 // run beside an open Wal.
 absl::Status PurgeSegments(base::FileSystem& fs, const std::string& dir, size_t max_wals,
                            uint64_t kept_seq = UINT64_MAX);
+// For a start on a full disk. Gives up what a closed log has preallocated and the copies of torn
+// segments. With `purges`, it also deletes the segments before the newest snapshot.
+absl::Status FreeDiskSpace(base::FileSystem& fs, Options options, const std::string& dir,
+                           bool purges);
 // Deletes the files with kKeptSuffix whose SEQ is below `kept_seq`.
 absl::Status RemoveKeptSegments(base::FileSystem& fs, const std::string& dir, uint64_t kept_seq);
 

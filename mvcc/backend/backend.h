@@ -131,26 +131,29 @@ class Backend {
   // may go on meanwhile.
   virtual absl::Status Flush() = 0;
 
-  // Drops the storage of deleted records of the key bucket up to and including `end` soon, in the
-  // background. A hint after a compaction. The backend leaves garbage that is expensive to remove,
-  // unless it takes the size above `size_goal_bytes` or the disk is short of space.
-  virtual void CompactHint(std::string_view key_bucket_end, uint64_t size_goal_bytes) = 0;
-  // The same for deleted records of the bucket kIndex.
+  // A compaction has deleted records of the key bucket, which had about `deleted_bytes` before
+  // compression. Their space is garbage. The backend removes it in the background (ADR 0030).
+  virtual void CompactHint(uint64_t deleted_bytes) = 0;
+  // Records of the bucket kIndex were deleted. The backend frees their space soon.
   virtual void CompactIndexHint() {}
 
-  // Removes all garbage of the hints so far from the files, and then runs `done` on any thread:
-  // SizeBytes has fallen then. ResourceExhausted: the disk has no room for that work.
+  // Removes all records that were deleted before this call from the files, and then runs `done` on
+  // any thread. It waits for older views. ResourceExhausted: the disk has no space for that work.
   using Compacted = absl::AnyInvocable<void(absl::Status)>;
   virtual void WhenCompacted(Compacted done) = 0;
   // Whether the removal of garbage waits for free disk space. It resumes by itself.
   virtual bool AwaitsDiskSpace() const { return false; }
+  // The rate of new keys and values that keeps the garbage within its limit. It is never 0, and
+  // UINT64_MAX while the cleanup keeps up. The caller enforces it; Write never waits for it.
+  virtual uint64_t PutBytesPerSecondMax() const { return UINT64_MAX; }
 
-  // Bytes allocated on disk (memtables included), and the part of it that holds live data, by
-  // estimate. For Status, quota and metrics (MAINT-020, KV-080).
+  // The bytes of all files and memtables, with garbage.
   virtual uint64_t SizeBytes() const = 0;
+  // The part of them that the live records of the key bucket take (MAINT-020, KV-080). It falls
+  // shortly after a compaction, when the backend has measured the new garbage.
   virtual uint64_t SizeInUseBytes() const = 0;
-  // The part of both that the files of the bucket kIndex take.
-  virtual uint64_t IndexBytes() const { return 0; }
+  // At most this much of SizeInUseBytes is garbage that is not measured yet.
+  virtual uint64_t UnmeasuredGarbageBytes() const { return 0; }
 
   // What the backend holds in memory: for reads, and because it is not on disk yet.
   virtual uint64_t MemoryBytes() const { return 0; }
@@ -183,15 +186,14 @@ class ForwardingBackend : public Backend {
   }
   std::unique_ptr<View> NewView() const override { return backend_->NewView(); }
   absl::Status Flush() override { return backend_->Flush(); }
-  void CompactHint(std::string_view key_bucket_end, uint64_t size_goal_bytes) override {
-    backend_->CompactHint(key_bucket_end, size_goal_bytes);
-  }
+  void CompactHint(uint64_t deleted_bytes) override { backend_->CompactHint(deleted_bytes); }
   void CompactIndexHint() override { backend_->CompactIndexHint(); }
   void WhenCompacted(Compacted done) override { backend_->WhenCompacted(std::move(done)); }
   bool AwaitsDiskSpace() const override { return backend_->AwaitsDiskSpace(); }
-  uint64_t IndexBytes() const override { return backend_->IndexBytes(); }
+  uint64_t PutBytesPerSecondMax() const override { return backend_->PutBytesPerSecondMax(); }
   uint64_t SizeBytes() const override { return backend_->SizeBytes(); }
   uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
+  uint64_t UnmeasuredGarbageBytes() const override { return backend_->UnmeasuredGarbageBytes(); }
   uint64_t MemoryBytes() const override { return backend_->MemoryBytes(); }
   void SetMemory(const BackendMemory& memory) override { backend_->SetMemory(memory); }
 

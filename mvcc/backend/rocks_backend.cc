@@ -1,26 +1,25 @@
 #include "mvcc/backend/rocks_backend.h"
 
-#include <algorithm>
 #include <atomic>
-#include <functional>
 #include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/numbers.h"
-#include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
+#include "mvcc/backend/rocks_cleaner.h"
 #include "mvcc/backend/rocks_compaction.h"
 #include "mvcc/backend/rocks_directory.h"
 #include "mvcc/backend/rocks_disk.h"
 #include "mvcc/backend/rocks_files.h"
 #include "mvcc/backend/rocks_held_files.h"
-#include "mvcc/backend/rocks_hints.h"
 #include "mvcc/backend/rocks_loader.h"
 #include "mvcc/backend/rocks_manifest.h"
+#include "mvcc/backend/rocks_mutex_files.h"
 #include "mvcc/backend/rocks_options.h"
 #include "mvcc/backend/rocks_read_places.h"
 #include "mvcc/backend/rocks_reads.h"
+#include "mvcc/backend/rocks_sizes.h"
 #include "mvcc/backend/rocks_space.h"
 #include "mvcc/backend/rocks_status.h"
 #include "rocksdb/advanced_cache.h"
@@ -32,13 +31,13 @@
 #include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/base/strand.h"
 
 namespace etcdd::mvcc {
 namespace {
 
 // RocksDB's own figures are asked for after this many written bytes.
 constexpr uint64_t kSizeRefreshBytes = 256ull << 10;
+constexpr uint64_t kDefaultQuotaBytes = 2ull << 30;
 
 class RocksBatch : public Batch {
  public:
@@ -92,6 +91,8 @@ class RocksBatch : public Batch {
 // outlives the database that calls it. Thread-safe.
 class Health : public rocksdb::EventListener {
  public:
+  explicit Health(const RocksDisk* disk) : disk_(disk) {}
+
   absl::Status Get() const {
     if (!failed_.load(std::memory_order_acquire)) return absl::OkStatus();
     absl::MutexLock lock(&mu_);
@@ -105,83 +106,65 @@ class Health : public rocksdb::EventListener {
     return status_;
   }
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
-    if (reason == rocksdb::BackgroundErrorReason::kCompaction && status->IsNoSpace()) {
+    if (reason == rocksdb::BackgroundErrorReason::kCompaction && status->IsNoSpace() &&
+        !disk_->has_manifest_failed()) {
       *status = rocksdb::Status::OK();  // its input is untouched, so the database goes on
       return;
     }
     // The thread that read what is damaged calls this.
-    const absl::Status failure = Fail(ReadStatus("backend background work failed", *status));
+    FailInBackground(ReadStatus("backend background work failed", *status));
+  }
+  // After ENOSPC, RocksDB would resume despite `max_bgerror_resume_count`. If the manifest has
+  // failed, that ends the process by an assertion.
+  void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason /*reason*/, rocksdb::Status /*error*/,
+                            bool* resumes) override {
+    *resumes = false;
+  }
+  void FailInBackground(const absl::Status& status) {
+    const absl::Status failure = Fail(status);
     ETCDD_LOG(kError, "storage background work failed",
               {{"error", std::string(failure.message())}});
   }
 
  private:
+  const RocksDisk* const disk_;
   std::atomic<bool> failed_ = false;
   mutable absl::Mutex mu_;
   absl::Status status_ ABSL_GUARDED_BY(mu_);
 };
 
-// What the files of the other family take, apart from the bucket kIndex. Measuring may read them,
-// so RocksDB's threads do it.
-class SmallBuckets : public rocksdb::EventListener {
+// Connects RocksDB's threads with the cleaner, which starts later and stops sooner. Thread-safe.
+class CleanerLink : public rocksdb::EventListener {
  public:
-  void Measure(rocksdb::DB* db) {
-    constexpr char kIndex = static_cast<char>(Bucket::kIndex);
-    constexpr char kBounds[] = {kIndex, kIndex + 1, kBucketIdEnd};
-    const rocksdb::Range ranges[] = {{{}, {kBounds, 1}}, {{kBounds + 1, 1}, {kBounds + 2, 1}}};
+  // Null disconnects.
+  void Connect(RocksCleaner* cleaner, RocksSizes* sizes) {
     const absl::MutexLock lock(&mu_);
-    uint64_t bytes[2] = {};
-    if (db->GetApproximateSizes(ranges, 2, bytes).ok()) bytes_.store(bytes[0] + bytes[1]);
+    cleaner_ = cleaner;
+    sizes_ = sizes;
   }
-  uint64_t bytes() const { return bytes_.load(); }
+  void SetMemtablesFill(bool fill) { memtables_fill_ = fill; }
 
-  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& job) override {
-    if (job.cf_id == kOtherFamilyId) Measure(db);
+  // Nothing is paced that a start, a stop, a defragmentation or the writer waits for.
+  double PacedShare(bool is_flush) const {
+    const absl::ReaderMutexLock lock(&mu_);
+    if (cleaner_ == nullptr || cleaner_->is_awaited() || (is_flush && memtables_fill_)) return 0;
+    return sizes_->paced_share();
   }
-  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override {
-    if (job.cf_id == kOtherFamilyId) Measure(db);
+
+  void OnFlushCompleted(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& job) override {
+    const absl::ReaderMutexLock lock(&mu_);
+    if (cleaner_ == nullptr || job.cf_id != kKeyFamilyId) return;
+    uint64_t bytes = job.table_properties.data_size;
+    for (const auto& file : job.blob_file_addition_infos) bytes += file.total_blob_bytes;
+    sizes_->OnFlush(job.file_number, bytes);
+    cleaner_->OnNewFiles();
   }
 
  private:
-  absl::Mutex mu_;  // the newest measurement is stored last
-  std::atomic<uint64_t> bytes_ = 0;
-};
-
-// Keeps the regions and the pace up with the files.
-class FileChanges : public rocksdb::EventListener {
- public:
-  FileChanges(std::shared_ptr<RocksRegions> regions, RocksPace* pace)
-      : regions_(std::move(regions)), pace_(pace) {}
-
-  void Look(rocksdb::DB* db) {
-    const absl::MutexLock lock(&mu_);
-    std::vector<rocksdb::ColumnFamilyMetaData> families;
-    db->GetAllColumnFamilyMetaData(&families);
-    bool fills = false;
-    for (const rocksdb::ColumnFamilyMetaData& family : families) {
-      if (family.name == kKeyFamily) regions_->Update(family);
-      const rocksdb::LevelMetaData& level = family.levels.front();
-      fills = fills || level.size > kPacedLevel0BytesMax ||
-              level.files.size() > kKeyLevel0FilesMax / 2;
-    }
-    pace_->SetHaste(RocksPace::kLevel0Fills, fills);
-  }
-  RocksRegions* regions() const { return regions_.get(); }
-
-  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& /*job*/) override {
-    Look(db);
-  }
-  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& job) override {
-    if (job.base_input_level == 0) Look(db);
-  }
-
- private:
-  // One compaction takes all of level 0, and needs that much disk space.
-  static constexpr uint64_t kPacedLevel0BytesMax = 80 << 20;
-
-  absl::Mutex mu_;  // the newest result is stored last
-  const std::shared_ptr<RocksRegions> regions_;
-  RocksPace* const pace_;
+  mutable absl::Mutex mu_;
+  RocksCleaner* cleaner_ ABSL_GUARDED_BY(mu_) = nullptr;
+  RocksSizes* sizes_ ABSL_GUARDED_BY(mu_) = nullptr;
+  std::atomic<bool> memtables_fill_ = false;
 };
 
 class RocksBackend : public Backend {
@@ -189,8 +172,8 @@ class RocksBackend : public Backend {
   RocksBackend(std::unique_ptr<RocksDisk> disk, std::unique_ptr<rocksdb::DB> db, Families families,
                std::shared_ptr<rocksdb::WriteBufferManager> memtables,
                std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<Health> health,
-               std::shared_ptr<RocksSpace> space, std::shared_ptr<SmallBuckets> small_buckets,
-               std::shared_ptr<FileChanges> file_changes, bool keeps_tables)
+               std::shared_ptr<RocksSpace> space, std::shared_ptr<CleanerLink> link,
+               TableCuts* cuts, uint64_t quota_bytes, bool keeps_tables)
       : disk_(std::move(disk)),
         db_(std::move(db)),
         families_(families),
@@ -198,20 +181,31 @@ class RocksBackend : public Backend {
         cache_(std::move(cache)),
         health_(std::move(health)),
         space_(std::move(space)),
-        small_buckets_(std::move(small_buckets)),
-        file_changes_(std::move(file_changes)),
+        link_(std::move(link)),
         keeps_tables_(keeps_tables),
-        hints_(std::make_unique<RocksHints>(db_.get(),
-                                            std::bind_front(&RocksBackend::RunCompaction, this))) {
-    small_buckets_->Measure(db_.get());
-    file_changes_->Look(db_.get());
-    RefreshSize();
+        sizes_(db_.get(), families_),
+        cleaner_({.compaction = {db_.get(), families_, space_.get(), cuts, &stop_cleaner_},
+                  .sizes = &sizes_,
+                  .views = &views_,
+                  .quota_bytes = quota_bytes,
+                  .flush = [this] { return FlushFamilies(); },
+                  .health = [this] { return health_->Get(); },
+                  .on_corruption =
+                      [this](const absl::Status& status) { health_->FailInBackground(status); }}) {}
+
+  // Call it once the files are known to be complete, and in a format of this release.
+  void StartCleaner() {
+    link_->Connect(&cleaner_, &sizes_);
+    // After a torn manifest the start may be refused, and a rescue needs the files as they are.
+    // If the member goes on, its first write starts the cleaner.
+    awaits_first_write_ = keeps_tables_;
+    if (!awaits_first_write_) cleaner_.OnNewFiles();
   }
 
   ~RocksBackend() override {
-    stop_compaction_.store(true);
-    disk_->pace().SetHaste(RocksPace::kCloses, true);
-    hints_.reset();
+    link_->Connect(nullptr, nullptr);
+    stop_cleaner_ = true;
+    cleaner_.Stop();
     const KeptTables kept(db_->GetEnv(), db_->GetName(), /*torn=*/false);
     // When broken or deleted, closing must not try to write once more.
     if (!health_->Get().ok() ||
@@ -236,10 +230,12 @@ class RocksBackend : public Backend {
     if (!status.ok()) {
       return health_->Fail(ToStatus("backend write failed", status));
     }
+    if (std::exchange(awaits_first_write_, false)) cleaner_.OnNewFiles();
     const uint64_t bytes = batch.bytes() + batch.count() * kRecordOverheadBytes;
-    disk_->pace().OnWrite(bytes, disk_->Now());
-    if (unmeasured_bytes_.fetch_add(bytes) + bytes >= kSizeRefreshBytes) {
-      RefreshSize();
+    sizes_.OnWrite(bytes);
+    if (unchecked_bytes_.fetch_add(bytes) + bytes >= kSizeRefreshBytes) {
+      unchecked_bytes_ = 0;
+      sizes_.Refresh();
       RefreshRoom();
     }
     return absl::OkStatus();
@@ -254,8 +250,8 @@ class RocksBackend : public Backend {
 
   std::unique_ptr<Loader> NewLoader() override {
     return NewRocksLoader(db_.get(), families_.other, families_.key, [this] {
-      file_changes_->Look(db_.get());
-      RefreshSize();
+      sizes_.OnLoaded();
+      cleaner_.OnNewFiles();
     });
   }
 
@@ -275,7 +271,7 @@ class RocksBackend : public Backend {
     return ScanRecords(db_.get(), families_, {}, bucket, begin, end, visit);
   }
 
-  std::unique_ptr<View> NewView() const override { return NewRocksView(db_.get(), families_); }
+  std::unique_ptr<View> NewView() const override { return views_.NewView(db_.get(), families_); }
 
   absl::Status Flush() override {
     ETCDD_RETURN_IF_ERROR(health_->Get());
@@ -287,31 +283,17 @@ class RocksBackend : public Backend {
     return health_->Get();
   }
 
-  void CompactHint(std::string_view key_bucket_end, uint64_t size_goal_bytes) override {
-    if (key_bucket_end.empty()) return;
-    disk_->pace().OnHint();
-    hints_->Add(key_bucket_end, size_goal_bytes);
+  void CompactHint(uint64_t deleted_bytes) override { cleaner_.OnDeleted(deleted_bytes); }
+  void CompactIndexHint() override { cleaner_.OnIndexDeleted(); }
+  void WhenCompacted(Compacted done) override { cleaner_.Defragment(std::move(done)); }
+  bool AwaitsDiskSpace() const override {
+    return cleaner_.awaits_disk_space() || space_->IsShort();
   }
-  void CompactIndexHint() override { hints_->Add({}, UINT64_MAX); }
-  void WhenCompacted(Compacted done) override {
-    disk_->pace().SetHaste(RocksPace::kCallerWaits, true);  // also for a cleanup that is under way
-    hints_->WhenCompacted(std::move(done));
-  }
-  bool AwaitsDiskSpace() const override { return cleanup_waits_.load() || space_->IsShort(); }
+  uint64_t PutBytesPerSecondMax() const override { return sizes_.put_bytes_per_second_max(); }
 
-  uint64_t SizeBytes() const override {
-    const uint64_t measured = measured_bytes_.load() + unmeasured_bytes_.load();
-    uint64_t high = high_water_bytes_.load();
-    while (high < measured && !high_water_bytes_.compare_exchange_weak(high, measured)) {
-    }
-    return std::max(high, measured) + IndexBytes();
-  }
-
-  uint64_t SizeInUseBytes() const override {
-    const uint64_t bytes = measured_bytes_.load() + unmeasured_bytes_.load();
-    return bytes - std::min(bytes, blob_garbage_bytes_.load()) + IndexBytes();
-  }
-  uint64_t IndexBytes() const override { return index_bytes_.load(); }
+  uint64_t SizeBytes() const override { return sizes_.all_bytes(); }
+  uint64_t SizeInUseBytes() const override { return sizes_.in_use_bytes(); }
+  uint64_t UnmeasuredGarbageBytes() const override { return cleaner_.UnmeasuredGarbageBytes(); }
 
   uint64_t MemoryBytes() const override {
     uint64_t cache = 0;  // of both families
@@ -347,8 +329,7 @@ class RocksBackend : public Backend {
     const bool full =
         IsFull(families_.key, kKeyLevel0FilesMax) || IsFull(families_.other, kOtherLevel0FilesMax);
     full_.store(full);
-    disk_->pace().SetHaste(RocksPace::kMemtablesFill,
-                           full || memtables_->memory_usage() > memtables_->buffer_size() / 2);
+    link_->SetMemtablesFill(full || memtables_->memory_usage() > memtables_->buffer_size() / 2);
   }
   bool IsFull(rocksdb::ColumnFamilyHandle* family, int level0_files_max) const {
     uint64_t memtables = 0;
@@ -357,53 +338,7 @@ class RocksBackend : public Backend {
     int files = 0;
     (void)db_->GetProperty(family, rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
     return memtables >= kWaitingMemtablesMax ||
-           (absl::SimpleAtoi(text, &files) && files >= level0_files_max && !space_->IsShort());
-  }
-
-  void RefreshSize() {
-    (void)SizeBytes();  // raises the high-water mark to what was counted so far
-    uint64_t keys = 0;
-    uint64_t others = 0;
-    (void)db_->GetIntProperty(families_.key, rocksdb::DB::Properties::kLiveSstFilesSize, &keys);
-    (void)db_->GetIntProperty(families_.other, rocksdb::DB::Properties::kLiveSstFilesSize, &others);
-    const uint64_t small = std::min(others, small_buckets_->bytes());
-    const uint64_t bytes = keys + small + Property(rocksdb::DB::Properties::kLiveBlobFileSize) +
-                           Property(rocksdb::DB::Properties::kCurSizeAllMemTables);
-    blob_garbage_bytes_.store(Property(rocksdb::DB::Properties::kLiveBlobFileGarbageSize));
-    index_bytes_.store(others - small);
-    unmeasured_bytes_.store(0);
-    measured_bytes_.store(bytes);
-  }
-
-  // On the thread of `hints_`.
-  absl::Status RunCompaction(const Cleanup& cleanup) {
-    ETCDD_RETURN_IF_ERROR(health_->Get());
-    if (stop_compaction_.load()) return absl::CancelledError("the database is closed");
-    RocksPace& pace = disk_->pace();
-    pace.SetHaste(RocksPace::kCallerWaits, cleanup.thorough);
-    if (cleanup.thorough) space_->TryAgain();
-    const auto flush = [this] { return FlushFamilies(); };
-    const rocksdb::Status status =
-        RemoveGarbage({db_.get(), families_, space_.get(), file_changes_->regions(), &pace, flush,
-                       &stop_compaction_},
-                      cleanup);
-    pace.SetHaste(RocksPace::kCallerWaits, false);
-    pace.OnHintsDone();
-    RefreshSize();
-    high_water_bytes_.store(measured_bytes_.load());
-    absl::Status result = ToStatus("cannot remove the database's garbage", status);
-    if (status.IsNoSpace()) {
-      result = absl::ResourceExhaustedError(absl::StrCat(
-          "not enough free disk space to remove the database's garbage; free some space on the "
-          "disk of ",
-          db_->GetName(), ", or enlarge it"));
-    }
-    const bool is_repeated = cleanup_waits_.exchange(status.IsNoSpace()) && status.IsNoSpace();
-    // Nothing is lost; a fault of the disk reaches the listener as well.
-    if (!result.ok() && !is_repeated && !stop_compaction_.load()) {
-      ETCDD_LOG(kWarn, "storage compaction failed", {base::LogField(result)});
-    }
-    return result;
+           (absl::SimpleAtoi(text, &files) && files >= level0_files_max && !AwaitsDiskSpace());
   }
 
   // Fixed after construction.
@@ -414,24 +349,19 @@ class RocksBackend : public Backend {
   const std::shared_ptr<rocksdb::Cache> cache_;
   const std::shared_ptr<Health> health_;
   const std::shared_ptr<RocksSpace> space_;
-  const std::shared_ptr<SmallBuckets> small_buckets_;
-  const std::shared_ptr<FileChanges> file_changes_;
+  const std::shared_ptr<CleanerLink> link_;
   std::atomic<bool> keeps_tables_;
   absl::Mutex flush_mu_;
 
-  // What RocksDB said when last asked, what was written since, and the largest sum seen since the
-  // last ordered compaction. All three leave out the files of the index.
-  std::atomic<uint64_t> measured_bytes_ = 0;
-  std::atomic<uint64_t> unmeasured_bytes_ = 0;
-  mutable std::atomic<uint64_t> high_water_bytes_ = 0;
-  std::atomic<uint64_t> index_bytes_ = 0;
-  std::atomic<uint64_t> blob_garbage_bytes_ = 0;
-  std::atomic<bool> cleanup_waits_ = false;  // for disk space
+  std::atomic<uint64_t> unchecked_bytes_ = 0;  // written since Write last asked RocksDB
   // When RocksDB was last asked. A memtable holds many times what is written in between.
   std::atomic<bool> full_ = false;
 
-  std::atomic<bool> stop_compaction_ = false;
-  std::unique_ptr<RocksHints> hints_;
+  mutable OpenViews views_;
+  RocksSizes sizes_;
+  bool awaits_first_write_ = false;
+  std::atomic<bool> stop_cleaner_ = false;
+  RocksCleaner cleaner_;
 };
 
 }  // namespace
@@ -446,21 +376,22 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& dir
 
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
     const std::string& directory, const BackendMemory& memory,
-    const std::shared_ptr<base::HeldPaths>& held) {
+    const std::shared_ptr<base::HeldPaths>& held, uint64_t quota_bytes) {
   const std::shared_ptr<rocksdb::FileSystem> files = HeldFiles(held);
-  auto disk = std::make_unique<RocksDisk>(files, directory);
+  const auto db_files = std::make_shared<MutexSafeFiles>(files, directory);
+  auto link = std::make_shared<CleanerLink>();
+  auto disk = std::make_unique<RocksDisk>(
+      db_files, [link](bool is_flush) { return link->PacedShare(is_flush); });
   rocksdb::Env* const env = disk->env();
   ETCDD_ASSIGN_OR_RETURN(const bool exists, LookAtDirectory(env, directory));
   ETCDD_RETURN_IF_ERROR(CheckSpaceToOpen(env, exists ? directory : ParentOf(directory)));
   TakeFromOthers(*held, directory);
-  auto health = std::make_shared<Health>();
+  auto health = std::make_shared<Health>(disk.get());
   rocksdb::DBOptions db_options = MakeDbOptions(memory, health);
   auto space = std::make_shared<RocksSpace>(files, directory, db_options.write_buffer_manager);
-  auto small_buckets = std::make_shared<SmallBuckets>();
-  auto regions = std::make_shared<RocksRegions>();
-  auto file_changes = std::make_shared<FileChanges>(regions, &disk->pace());
-  db_options.listeners.insert(db_options.listeners.end(), {space, small_buckets, file_changes});
+  db_options.listeners.insert(db_options.listeners.end(), {space, link});
   db_options.env = env;
+  db_options.sst_file_manager = MutexSafeFiles::NewSstFileManager(env);
   // The process has one pool. A restore test's flush must not pause on the member's only thread.
   env->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::HIGH);
   db_options.create_if_missing = !exists;
@@ -470,7 +401,8 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
     ETCDD_RETURN_IF_ERROR(CheckFamilies(db_options, directory));
   }
   FamilyOptions family_options = MakeFamilyOptions(memory);
-  family_options.key.sst_partitioner_factory = regions;
+  const auto cuts = std::make_shared<TableCuts>();  // the database keeps it
+  family_options.key.sst_partitioner_factory = cuts;
 
   rocksdb::DB* db = nullptr;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
@@ -490,11 +422,14 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   const Families families{handles[0], handles[1]};
   auto backend = std::make_unique<RocksBackend>(
       std::move(disk), std::unique_ptr<rocksdb::DB>(db), families, db_options.write_buffer_manager,
-      family_options.cache, std::move(health), std::move(space), std::move(small_buckets),
-      std::move(file_changes), keeps_tables);
+      family_options.cache, std::move(health), std::move(space), std::move(link), cuts.get(),
+      quota_bytes == 0 ? kDefaultQuotaBytes : quota_bytes, keeps_tables);
+  status = db_files->OnOpened();
+  if (!status.ok()) return OpenError(directory, status);
   ETCDD_RETURN_IF_ERROR(CheckBlobFiles(db, families));
   ETCDD_RETURN_IF_ERROR(CheckFormat(db, families, directory));
   if (!exists) ETCDD_RETURN_IF_ERROR(SyncParent(env, directory));
+  backend->StartCleaner();
   return std::unique_ptr<Backend>(std::move(backend));
 }
 

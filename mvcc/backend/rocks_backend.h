@@ -4,6 +4,7 @@
 //
 // The directory belongs to one process at a time (RocksDB's LOCK file).
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -23,16 +24,12 @@ namespace etcdd::mvcc {
 // The backend's Flush and Write fail for good after the first failure, be it theirs or that of a
 // background flush or compaction. A compaction that lacks disk space only waits.
 // The destructor stops background work and, when healthy, flushes.
-//
-// SizeBytes is an estimate: files plus memory not yet flushed, and it grows with every write, small
-// ones too; it does not go down by itself, only when a compaction ordered by CompactHint has
-// finished (etcd's database file shrinks only when defragmented).
-// SizeInUseBytes never exceeds it.
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& directory,
                                                           const BackendMemory& memory);
 // The same, with all files reached through `held`. The form above holds `directory` by itself.
+// `quota_bytes` sets the limit for garbage. With 0, the limit is that of the default quota.
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
     const std::string& directory, const BackendMemory& memory,
-    const std::shared_ptr<base::HeldPaths>& held);
+    const std::shared_ptr<base::HeldPaths>& held, uint64_t quota_bytes = 0);
 
 }  // namespace etcdd::mvcc

@@ -1,41 +1,47 @@
 #pragma once
 
-// Gives the room of deleted records back, in steps of bounded size. Private to this folder.
+// Carries out the steps of cleanup_plan.h as RocksDB's manual compactions. Each compaction is
+// atomic, so a failed step or a crash loses nothing. Private to this folder.
 
 #include <atomic>
-#include <cstdint>
+#include <memory>
 #include <string>
+#include <vector>
 
-#include "absl/functional/function_ref.h"
-#include "mvcc/backend/rocks_pace.h"
+#include "absl/base/thread_annotations.h"
+#include "absl/synchronization/mutex.h"
+#include "mvcc/backend/cleanup_plan.h"
 #include "mvcc/backend/rocks_reads.h"
-#include "mvcc/backend/rocks_regions.h"
 #include "mvcc/backend/rocks_space.h"
 #include "rocksdb/db.h"
+#include "rocksdb/sst_partitioner.h"
 
 namespace etcdd::mvcc {
 
-struct Cleanup {
-  std::string key_bucket_end;  // deleted records up to and including it go; empty: none
-  bool other_buckets = false;
-  // No view keeps the records that were deleted up to this sequence number.
-  uint64_t unseen_up_to = 0;
-  uint64_t size_goal_bytes = UINT64_MAX;  // as for Backend::CompactHint
-  bool thorough = false;                  // no garbage stays
+// Tells the compactions of the key bucket where to begin new tables. Thread-safe.
+class TableCuts final : public rocksdb::SstPartitionerFactory {
+ public:
+  void Set(const std::vector<std::string>& cuts);
+
+  const char* Name() const override { return "TableCuts"; }
+  std::unique_ptr<rocksdb::SstPartitioner> CreatePartitioner(
+      const rocksdb::SstPartitioner::Context& context) const override;
+
+ private:
+  mutable absl::Mutex mu_;
+  std::vector<std::string> cuts_ ABSL_GUARDED_BY(mu_);
 };
 
-struct CleanupParts {
+struct CompactionParts {
   rocksdb::DB* db;
   Families families;
-  const RocksSpace* space;
-  RocksRegions* regions;
-  RocksPace* pace;
-  absl::FunctionRef<rocksdb::Status()> flush;  // both families
-  std::atomic<bool>* canceled;                 // ends the work early, with an error
+  RocksSpace* space;
+  TableCuts* cuts;
+  std::atomic<bool>* canceled;
 };
 
-// Blocks for as long as the work takes. NoSpace: the disk had no room for some steps, and all
-// others are done. The steps before any other error keep their effect.
-rocksdb::Status RemoveGarbage(const CleanupParts& parts, const Cleanup& cleanup);
+// Both block, and may flush. NoSpace: the disk has filled up meanwhile.
+rocksdb::Status RunStep(const CompactionParts& parts, const CleanupStep& step);
+rocksdb::Status RewriteOtherBuckets(const CompactionParts& parts);
 
 }  // namespace etcdd::mvcc

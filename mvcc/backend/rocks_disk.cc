@@ -1,11 +1,13 @@
 #include "mvcc/backend/rocks_disk.h"
 
 #include <algorithm>
+#include <string>
 #include <string_view>
 #include <utility>
 
 #include "mvcc/backend/rocks_space.h"
 #include "rocksdb/file_system.h"
+#include "server/base/disk/write_pacer.h"
 
 namespace etcdd::mvcc {
 
@@ -23,13 +25,11 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
 
   IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
                   IODebugContext* debug) override {
-    if (is_manifest_) {
-      if (IOStatus status = disk_->BeforeManifestWrite(); !status.ok()) return status;
-    } else if (has_records_) {
-      IOStatus status = disk_->Timed([&] { return RocksSpace::BeforeWrite(data.size()); });
+    if (has_records_) {
+      IOStatus status = Timed([&] { return RocksSpace::BeforeWrite(data.size()); });
       return status.ok() ? AppendInSteps(data, options, debug) : status;
     }
-    return disk_->Timed([&] { return target()->Append(data, options, debug); });
+    return Timed([&] { return target()->Append(data, options, debug); });
   }
   IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
                   const rocksdb::DataVerificationInfo& /*checksum*/,
@@ -37,45 +37,63 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
     return Append(data, options, debug);
   }
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
-    Pause(size_ - handed_over_ + kSyncCostBytes);
-    return disk_->Timed([&] { return target()->Sync(options, debug); });
+    Sleep(DelayAfter(kSyncCostBytes));
+    return Timed([&] { return target()->Sync(options, debug); });
   }
   IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
-    return disk_->Timed([&] { return target()->Fsync(options, debug); });
+    return Timed([&] { return target()->Fsync(options, debug); });
   }
   IOStatus RangeSync(uint64_t offset, uint64_t bytes, const IOOptions& options,
                      IODebugContext* debug) override {
-    return disk_->Timed([&] { return target()->RangeSync(offset, bytes, options, debug); });
+    return Timed([&] { return target()->RangeSync(offset, bytes, options, debug); });
   }
 
  private:
   // What the file system writes for a new file, about.
   static constexpr uint64_t kSyncCostBytes = 32 << 10;
+  // A job that does not pause hands so much to the disk at once.
+  static constexpr uint64_t kUnpacedStepBytes = 1 << 20;
+
+  IOStatus Timed(absl::FunctionRef<IOStatus()> call) {
+    IOStatus status = disk_->Timed(call);
+    if (!status.ok() && is_manifest_) disk_->has_manifest_failed_ = true;
+    return status;
+  }
 
   // RocksDB's `bytes_per_sync` would leave the last MiB of each file to one sync.
   IOStatus AppendInSteps(rocksdb::Slice data, const IOOptions& options, IODebugContext* debug) {
+    constexpr uint64_t kStep = base::WritePacer::kStepBytes;
     while (!data.empty()) {
-      const rocksdb::Slice part(data.data(), std::min(data.size(), handed_over_ + step_ - size_));
-      IOStatus status = disk_->Timed([&] { return target()->Append(part, options, debug); });
+      const rocksdb::Slice part(data.data(), std::min(data.size(), 2 * kStep));
+      IOStatus status = Timed([&] { return target()->Append(part, options, debug); });
       if (!status.ok()) return status;
       data.remove_prefix(part.size());
       size_ += part.size();
-      if (size_ < handed_over_ + step_) break;
-      status = RangeSync(std::exchange(handed_over_, size_), step_, options, debug);
-      if (!status.ok()) return status;
-      Pause(std::exchange(step_, disk_->pace_.StepBytes()));
+      const absl::Duration delay = DelayAfter(part.size());
+      // Only whole steps: the disk would get a partial page twice.
+      const uint64_t ready = size_ / kStep * kStep - handed_over_;
+      if (ready >= (delay > absl::ZeroDuration() ? kStep : kUnpacedStepBytes)) {
+        status = RangeSync(handed_over_, ready, options, debug);
+        if (!status.ok()) return status;
+        handed_over_ += ready;
+      }
+      Sleep(delay);
     }
     return IOStatus::OK();
   }
 
   // RocksDB gives these priorities only to the files of flushes and compactions.
-  void Pause(uint64_t bytes) {
+  absl::Duration DelayAfter(uint64_t bytes) {
     const bool is_flush = GetIOPriority() == rocksdb::Env::IO_HIGH;
-    if (!is_flush && GetIOPriority() != rocksdb::Env::IO_LOW) return;
-    const absl::Duration pause = disk_->pace_.PauseAfter(
-        is_flush ? RocksPace::kFlush : RocksPace::kCompaction, bytes, disk_->Now());
-    if (pause < absl::Milliseconds(1)) return;  // it adds to the next one
-    disk_->env_->SleepForMicroseconds(static_cast<int>(absl::ToInt64Microseconds(pause)));
+    if (!is_flush && GetIOPriority() != rocksdb::Env::IO_LOW) return absl::ZeroDuration();
+    thread_local base::WritePacer pacer;  // a job writes several files
+    const double share = disk_->paced_share_(is_flush);
+    return pacer.DelayAfter(static_cast<uint64_t>(share * static_cast<double>(bytes)));
+  }
+
+  void Sleep(absl::Duration delay) {
+    if (delay == absl::ZeroDuration()) return;
+    disk_->env_->SleepForMicroseconds(static_cast<int>(absl::ToInt64Microseconds(delay)));
   }
 
   RocksDisk* const disk_;
@@ -83,7 +101,6 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
   const bool has_records_;
   uint64_t size_ = 0;
   uint64_t handed_over_ = 0;  // the disk has begun to write up to here
-  uint64_t step_ = disk_->pace_.StepBytes();
 };
 
 class RocksDisk::ReadFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
@@ -99,24 +116,6 @@ class RocksDisk::ReadFile final : public rocksdb::FSRandomAccessFileOwnerWrapper
   IOStatus MultiRead(rocksdb::FSReadRequest* requests, size_t count, const IOOptions& options,
                      IODebugContext* debug) override {
     return disk_->Timed([&] { return target()->MultiRead(requests, count, options, debug); });
-  }
-
- private:
-  RocksDisk* const disk_;
-};
-
-class RocksDisk::Directory final : public rocksdb::FSDirectoryWrapper {
- public:
-  Directory(std::unique_ptr<rocksdb::FSDirectory> directory, RocksDisk* disk)
-      : FSDirectoryWrapper(std::move(directory)), disk_(disk) {}
-
-  IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* debug,
-                               const rocksdb::DirFsyncOptions& why) override {
-    if (why.reason != rocksdb::DirFsyncOptions::kNewFileSynced) {
-      return FSDirectoryWrapper::FsyncWithDirOptions(options, debug, why);
-    }
-    disk_->has_unsynced_names_ = true;
-    return IOStatus::OK();
   }
 
  private:
@@ -145,22 +144,15 @@ class RocksDisk::Files final : public rocksdb::FileSystemWrapper {
     if (status.ok()) *file = std::make_unique<ReadFile>(std::move(*file), disk_);
     return status;
   }
-  IOStatus NewDirectory(const std::string& path, const IOOptions& options,
-                        std::unique_ptr<rocksdb::FSDirectory>* directory,
-                        IODebugContext* debug) override {
-    IOStatus status = target()->NewDirectory(path, options, directory, debug);
-    if (status.ok()) *directory = std::make_unique<Directory>(std::move(*directory), disk_);
-    return status;
-  }
 
  private:
   RocksDisk* const disk_;
 };
 
-RocksDisk::RocksDisk(std::shared_ptr<rocksdb::FileSystem> below, std::string directory)
+RocksDisk::RocksDisk(std::shared_ptr<rocksdb::FileSystem> below, PacedShare paced_share)
     : below_(std::move(below)),
-      directory_(std::move(directory)),
-      env_(rocksdb::NewCompositeEnv(std::make_shared<Files>(this))) {}
+      env_(rocksdb::NewCompositeEnv(std::make_shared<Files>(this))),
+      paced_share_(std::move(paced_share)) {}
 
 absl::Duration RocksDisk::Wait() const {
   const absl::MutexLock lock(&mu_);
@@ -176,16 +168,6 @@ IOStatus RocksDisk::Timed(absl::FunctionRef<IOStatus()> call) {
   const absl::MutexLock lock(&mu_);
   calls_began_.erase(began);
   return status;
-}
-
-// RocksDB writes the manifest on one thread at a time, and without its mutex.
-IOStatus RocksDisk::BeforeManifestWrite() {
-  if (!has_unsynced_names_.exchange(false)) return IOStatus::OK();
-  return Timed([this] {
-    std::unique_ptr<rocksdb::FSDirectory> directory;
-    IOStatus status = below_->NewDirectory(directory_, {}, &directory, nullptr);
-    return status.ok() ? directory->Fsync({}, nullptr) : status;
-  });
 }
 
 }  // namespace etcdd::mvcc

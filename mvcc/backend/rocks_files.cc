@@ -46,13 +46,15 @@ void TakeFromOthers(base::HeldPaths& held, const std::string& directory) {
 }
 
 absl::Status CheckSpaceToOpen(rocksdb::Env* env, const std::string& directory) {
+  // Deletes on a full disk may have used a part of the reserve.
+  constexpr uint64_t kNeededBytes = kFreeBytesToOpen / 4;
   uint64_t free_bytes = 0;
   const rocksdb::Status status = env->GetFreeSpace(directory, &free_bytes);
   // What cannot be told is no reason to stay away.
-  if (!status.ok() || free_bytes >= kFreeBytesToOpen) return absl::OkStatus();
+  if (!status.ok() || free_bytes >= kNeededBytes) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat("No space left on device: ", free_bytes,
                                                    " bytes are free for ", directory,
-                                                   ", and a start needs ", kFreeBytesToOpen));
+                                                   ", and a start needs ", kNeededBytes));
 }
 
 }  // namespace etcdd::mvcc

@@ -10,7 +10,7 @@
 
 namespace etcdd::mvcc {
 
-// What a start writes before anything can be deleted: a manifest, options, a log.
+// Stays free for what a start writes before anything can be deleted: a manifest, options, a log.
 inline constexpr uint64_t kFreeBytesToOpen = 4 << 20;
 
 // Opening and closing a store delete the files with records that its manifest does not name. After

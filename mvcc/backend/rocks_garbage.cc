@@ -2,117 +2,208 @@
 
 #include <algorithm>
 #include <functional>
-#include <map>
+#include <string>
+#include <utility>
 
-#include "mvcc/backend/rocks_options.h"
+#include "rocksdb/table.h"
+#include "server/base/status_macros.h"
 
 namespace etcdd::mvcc {
 namespace {
 
-// While there is room, tables are rewritten once a quarter of them is garbage.
-constexpr uint64_t kWrittenPerFreedMax = 3;
-// Near a limit, once this part of them may be garbage.
-constexpr uint64_t kTableGarbageParts = 50;
-// Each step syncs files and the manifest. So cheap ones are joined, up to this cost.
-constexpr uint64_t kJoinedStepBytesMax = 1 << 20;
-// Each flush can leave a small table that nothing ever overlaps. So many in a region are joined.
-constexpr size_t kRegionTablesMax = 16;
-// Likewise so many small blob files.
-constexpr size_t kSmallBlobFilesMax = 16;
-constexpr uint64_t kSmallBlobFileBytes = 128 << 10;
+// A table is recounted when this part of it has been deleted.
+constexpr uint64_t kRecountParts = 32;
+// Recounts take this part of the time. Time that they have not used lasts so long.
+constexpr int kRecountTimeParts = 30;
+constexpr absl::Duration kRecountTimeSaved = absl::Seconds(10);
 
-// The part of `bytes` that `deletions` remove, if all `records` have the same size.
-uint64_t Deleted(uint64_t bytes, uint64_t deletions, uint64_t records) {
-  return deletions >= records ? bytes : bytes / records * deletions;
-}
-
-void Estimate(const Tables& tables, const std::map<uint64_t, BlobRun>& runs, uint64_t deletions,
-              CleanupStep* step) {
-  uint64_t table_bytes = 0;
-  uint64_t records = 0;
-  uint64_t blob_bytes = 0;
-  uint64_t blobs = 0;
-  for (const rocksdb::SstFileMetaData* table : tables) {
-    if (table->largestkey < step->first || table->smallestkey > step->last) continue;
-    table_bytes += table->size;
-    records += table->num_entries - table->num_deletions;
-    if (const auto run = runs.find(table->oldest_blob_file_number); run != runs.end()) {
-      blob_bytes += run->second.wanted_bytes / run->second.tables.size();
-      blobs += run->second.wanted_values / run->second.tables.size();
-    }
-  }
-  step->written_bytes = table_bytes - Deleted(table_bytes, deletions, records);
-  step->freed_bytes = Deleted(table_bytes + blob_bytes, deletions, records);
-  // The deleted records may be just the large ones.
-  step->pays = step->pays || kWrittenPerFreedMax * step->freed_bytes >= step->written_bytes ||
-               Deleted(blob_bytes, deletions, blobs) >= table_bytes;
-  step->may_help =
-      std::max(step->freed_bytes, deletions * kBlobBytesMin) >= table_bytes / kTableGarbageParts ||
-      Deleted(blob_bytes, deletions, blobs) > 0;
+// Joins the entries below `sequence` into one, so that the list does not grow with uptime.
+void JoinBelow(uint64_t sequence, std::vector<DeletedRecords>* deleted) {
+  DeletedRecords joined;
+  const size_t count = std::erase_if(*deleted, [&](const DeletedRecords& some) {
+    if (some.sequence >= sequence) return false;
+    joined.table_bytes += some.table_bytes;
+    joined.blob_bytes += some.blob_bytes;
+    return true;
+  });
+  if (count > 0) deleted->push_back(joined);
 }
 
 }  // namespace
 
-std::vector<CleanupStep> TableSteps(const rocksdb::ColumnFamilyMetaData& family,
-                                    const RegionEnds& ends, const std::string& end) {
-  std::vector<Tables> tables(ends.size() + 1);
-  std::vector<uint64_t> deletions(tables.size());
-  for (const rocksdb::SstFileMetaData* table : TablesOf(family)) {
-    const size_t first = RegionOf(ends, table->smallestkey);
-    const size_t count = RegionOf(ends, table->largestkey) + 1 - first;
-    for (size_t region = first; region < first + count; ++region) {
-      tables[region].push_back(table);
-      deletions[region] += table->num_deletions / count;
-    }
-  }
-  const std::map<uint64_t, BlobRun> runs = BlobRunsOf(family);
-  std::vector<CleanupStep> steps;
-  uint64_t last_deletions = 0;  // of the last step
-  for (size_t region = 0; region < tables.size(); ++region) {
-    const bool joins = tables[region].size() >= kRegionTablesMax;
-    CleanupStep step{.first = end + '\0', .last = {}, .pays = joins};
-    for (const rocksdb::SstFileMetaData* table : tables[region]) {
-      if (!joins && table->num_deletions == 0) continue;
-      step.first = std::min(step.first, table->smallestkey);
-      step.last = std::max(step.last, table->largestkey);
-    }
-    if (region > 0) step.first = std::max(step.first, ends[region - 1] + '\0');
-    if (region < ends.size()) step.last = std::min(step.last, ends[region]);
-    if (step.first > std::min(step.last, end)) continue;
-    Estimate(tables[region], runs, deletions[region], &step);
-    if (step.pays && !steps.empty() && steps.back().pays) {
-      CleanupStep joined{.first = steps.back().first, .last = step.last, .pays = true};
-      last_deletions += deletions[region];
-      Estimate(TablesOf(family), runs, last_deletions, &joined);
-      if (joined.written_bytes <= kJoinedStepBytesMax) {
-        steps.back() = joined;
-        continue;
-      }
-    }
-    steps.push_back(step);
-    last_deletions = deletions[region];
-  }
-  std::ranges::stable_sort(steps, std::greater(), &CleanupStep::yield);
-  return steps;
+GarbageMeter::GarbageMeter(rocksdb::Env* env, const std::atomic<bool>* canceled)
+    : canceled_(canceled) {
+  rocksdb::BlockBasedTableOptions table;
+  table.no_block_cache = true;
+  options_.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  options_.env = env;
 }
 
-size_t BlobFilesToEmpty(const std::vector<rocksdb::BlobMetaData>& files, uint64_t table_bytes,
-                        bool must) {
-  uint64_t wanted = 0;
-  uint64_t given_back = 0;
-  size_t with_garbage = 0;
-  size_t paying = 0;
-  for (size_t i = 0; i < files.size(); ++i) {
-    wanted += WantedBytes(files[i]);
-    given_back += files[i].garbage_blob_bytes;
-    if (files[i].garbage_blob_bytes == 0) continue;
-    with_garbage = i + 1;
-    if (given_back >= table_bytes + wanted) paying = i + 1;
+absl::Status GarbageMeter::Update(const rocksdb::ColumnFamilyMetaData& files) {
+  ETCDD_RETURN_IF_ERROR(ListTables(files));
+  ShareBlobFiles(files);
+  std::vector<const Table*> with_deletions;
+  for (const auto& [number, table] : tables_) {
+    if (table.content.deletion_bytes > 0) with_deletions.push_back(&table);
   }
-  if (files.size() >= kSmallBlobFilesMax && wanted / files.size() < kSmallBlobFileBytes) {
-    return files.size();
+  for (auto& [number, table] : tables_) ETCDD_RETURN_IF_ERROR(Measure(with_deletions, &table));
+  return absl::OkStatus();
+}
+
+absl::Status GarbageMeter::ListTables(const rocksdb::ColumnFamilyMetaData& files) {
+  std::set<uint64_t> present;
+  level0_since_ = UINT64_MAX;
+  for (const rocksdb::LevelMetaData& level : files.levels) {
+    for (const rocksdb::SstFileMetaData& file : level.files) {
+      if (*canceled_) return absl::CancelledError("the database is closed");
+      if (!tables_.contains(file.file_number)) {
+        ETCDD_ASSIGN_OR_RETURN(TableContent content, ReadTableContent(options_, file));
+        tables_.emplace(file.file_number, Table{file, std::move(content)});
+      }
+      tables_.at(file.file_number).level = level.level;
+      present.insert(file.file_number);
+      if (level.level == 0) level0_since_ = std::min(level0_since_, file.smallest_seqno);
+    }
   }
-  return paying == 0 && must ? with_garbage : paying;
+  std::erase_if(tables_, [&](const auto& table) { return !present.contains(table.first); });
+  return absl::OkStatus();
+}
+
+// A blob file mostly belongs to one table. Otherwise the rewrite of one table turns its share into
+// garbage of the others, and the rewrite of the last one frees the file.
+void GarbageMeter::ShareBlobFiles(const rocksdb::ColumnFamilyMetaData& files) {
+  std::map<uint64_t, uint64_t> total;
+  std::map<uint64_t, uint64_t> referenced;
+  for (const auto& file : files.blob_files) total[file.blob_file_number] = file.total_blob_bytes;
+  for (const auto& [number, table] : tables_) {
+    for (const auto& [file, bytes] : table.content.blob_bytes) referenced[file] += bytes;
+  }
+  for (auto& [number, table] : tables_) {
+    table.blob_file_bytes = 0;
+    for (const auto& [file, bytes] : table.content.blob_bytes) {
+      table.blob_file_bytes += std::max(bytes, total[file] * bytes / referenced[file]);
+    }
+  }
+}
+
+absl::Status GarbageMeter::Measure(const std::vector<const Table*>& with_deletions,
+                                   Table* table) const {
+  if (!table->content.first_record) return absl::OkStatus();
+  const std::string& first = *table->content.first_record;
+  std::vector<DeletedRecords> found;
+  uint64_t newest = table->measured_up_to;
+  for (const Table* other : with_deletions) {
+    const rocksdb::SstFileMetaData& file = other->file;
+    if (file.largest_seqno <= table->measured_up_to) continue;
+    newest = std::max(newest, file.largest_seqno);
+    if (file.largestkey < first || file.smallestkey > table->file.largestkey) continue;
+    if (other == table && !table->content.deletes_own_records) continue;
+    if (*canceled_) return absl::CancelledError("the database is closed");
+    ETCDD_ASSIGN_OR_RETURN(
+        const DeletedRecords deleted,
+        FindDeletedRecords(options_, table->file, first, file, table->measured_up_to));
+    if (deleted.sequence > 0) found.push_back(deleted);
+  }
+  table->deleted.insert(table->deleted.end(), found.begin(), found.end());
+  for (const DeletedRecords& some : found) table->estimated_bytes += some.uncompressed_bytes;
+  table->measured_up_to = newest;
+  return absl::OkStatus();
+}
+
+absl::Status GarbageMeter::Recount() {
+  std::vector<Table*> due;
+  for (auto& [number, table] : tables_) {
+    const uint64_t uncompressed = table.content.uncompressed_bytes;
+    const bool is_compressed = table.file.size < uncompressed - uncompressed / kRecountParts;
+    if (is_compressed && table.estimated_bytes > uncompressed / kRecountParts)
+      due.push_back(&table);
+  }
+  std::ranges::sort(due, std::greater(), &Table::estimated_bytes);
+  const auto now = [this] { return absl::Nanoseconds(options_.env->NowNanos()); };
+  next_recount_ = std::max(next_recount_, now() - kRecountTimeSaved);
+  for (Table* table : due) {
+    const absl::Duration began = now();
+    if (began < next_recount_ || *canceled_) break;
+    ETCDD_RETURN_IF_ERROR(RecountTable(table));
+    next_recount_ += kRecountTimeParts * (now() - began);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status GarbageMeter::RecountTable(Table* table) const {
+  std::vector<rocksdb::SstFileMetaData> deleting;
+  for (const auto& [number, other] : tables_) {
+    if (other.content.deletion_bytes > 0 && other.file.smallestkey <= table->file.largestkey &&
+        other.file.largestkey >= table->content.first_record) {
+      deleting.push_back(other.file);
+    }
+  }
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t live, CountLiveBytes(options_, table->file, deleting));
+  const uint64_t counted =
+      table->file.size - std::min(table->file.size, live + table->content.deletion_bytes);
+  uint64_t estimated = 1;
+  for (const DeletedRecords& some : table->deleted) estimated += some.table_bytes;
+  // Never 0, or a defragmentation would leave the records.
+  for (auto& some : table->deleted) some.table_bytes = 1 + some.table_bytes * counted / estimated;
+  table->estimated_bytes = 0;
+  return absl::OkStatus();
+}
+
+std::vector<TableState> GarbageMeter::States(const std::multiset<uint64_t>& views) {
+  std::vector<TableState> states;
+  for (auto& [number, table] : tables_) {
+    JoinBelow(std::min(level0_since_, views.empty() ? UINT64_MAX : *views.begin()), &table.deleted);
+    states.push_back(StateOf(table, views));
+  }
+  std::ranges::sort(states, {}, &TableState::last_key);
+  return states;
+}
+
+uint64_t GarbageMeter::NewestFile() const {
+  uint64_t newest = 0;
+  for (const auto& [number, table] : tables_) {
+    const auto& blobs = table.content.blob_bytes;
+    newest = std::max({newest, number, blobs.empty() ? 0 : blobs.rbegin()->first});
+  }
+  return newest;
+}
+
+TableState GarbageMeter::StateOf(const Table& table, const std::multiset<uint64_t>& views) const {
+  const TableContent& content = table.content;
+  TableState state{
+      .level = table.level,
+      .oldest_file = table.file.file_number,
+      .files = 1 + content.blob_bytes.size(),
+      .first_record = table.level == kRecordsLevel ? table.file.smallestkey : content.first_record,
+      .last_key = table.file.largestkey,
+      .split_keys = content.split_keys,
+      .has_deletions = content.deletion_bytes > 0,
+      .bytes = table.file.size + table.blob_file_bytes,
+      .merge_bytes = table.file.size,
+      .garbage_bytes = table.blob_file_bytes};
+  for (const auto& [file, bytes] : content.blob_bytes) {
+    state.oldest_file = std::min(state.oldest_file, file);
+    state.garbage_bytes -= bytes;
+  }
+  // A view keeps what was written before it and deleted after it.
+  const auto count = [&](uint64_t bytes, uint64_t written, uint64_t deleted) {
+    const auto view = views.lower_bound(written);
+    bytes = std::min(bytes, state.live_bytes());
+    if (view != views.end() && *view < deleted) {
+      state.pinned_garbage_bytes += bytes;
+    } else if (deleted >= level0_since_) {
+      state.unmerged_garbage_bytes += bytes;
+    } else {
+      state.garbage_bytes += bytes;
+    }
+  };
+  // RocksDB keeps a deletion for any older view.
+  count(content.deletion_bytes, 0, table.file.largest_seqno);
+  for (const DeletedRecords& some : table.deleted) {
+    count(some.table_bytes + some.blob_bytes, table.file.smallest_seqno, some.sequence);
+    state.merge_bytes -= std::min(state.merge_bytes, some.table_bytes);
+  }
+  return state;
 }
 
 }  // namespace etcdd::mvcc

@@ -1,40 +1,67 @@
 #pragma once
 
-// Estimates from a list of files where the key family has garbage, and what its removal costs.
-// Private to this folder.
+// Measures the garbage in each table of the key bucket: it looks up each flushed deletion in the
+// table that has its record. All results follow from the files, so a restart finds the same.
+//
+// One thread uses it, and no compaction of the key bucket may run meanwhile. Private to this
+// folder.
 
+#include <atomic>
 #include <cstdint>
-#include <string>
+#include <map>
+#include <set>
 #include <vector>
 
-#include "mvcc/backend/rocks_regions.h"
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "mvcc/backend/cleanup_plan.h"
+#include "mvcc/backend/rocks_table_scan.h"
 #include "rocksdb/metadata.h"
+#include "rocksdb/options.h"
 
 namespace etcdd::mvcc {
 
-// A compaction of the keys from `first` up to and including `last`.
-struct CleanupStep {
-  std::string first;
-  std::string last;
-  uint64_t written_bytes = 0;
-  uint64_t freed_bytes = 0;
-  bool pays = false;      // worth its writes although there is room
-  bool may_help = false;  // worth them near a limit
+class GarbageMeter {
+ public:
+  // Both outlive the meter. `canceled` ends an Update early, with an error.
+  GarbageMeter(rocksdb::Env* env, const std::atomic<bool>* canceled);
 
-  double yield() const {
-    return static_cast<double>(freed_bytes) / static_cast<double>(written_bytes + 1);
-  }
+  // Reads only new tables, and the records of new deletions. Blocks. After an error, a later call
+  // goes on where this one has stopped.
+  absl::Status Update(const rocksdb::ColumnFamilyMetaData& files);
+  // Records compress with the help of their neighbours, so the estimates of Update can drift. This
+  // corrects the tables with the most new garbage, and takes a small share of the time. Blocks.
+  // Requires: the last Update has succeeded.
+  absl::Status Recount();
+
+  // As in CleanupState. `views` has the sequence number of each open view.
+  // Requires: the last Update has succeeded.
+  std::vector<TableState> States(const std::multiset<uint64_t>& views);
+  // The highest number of a table or blob file.
+  uint64_t NewestFile() const;
+
+ private:
+  struct Table {
+    rocksdb::SstFileMetaData file;
+    TableContent content;
+    int level = 0;
+    uint64_t blob_file_bytes = 0;  // its share of the blob files, with values that no table names
+    uint64_t measured_up_to = 0;   // `deleted` covers the deletions up to this sequence number
+    uint64_t estimated_bytes = 0;  // uncompressed; deleted since the last recount
+    std::vector<DeletedRecords> deleted = {};
+  };
+
+  absl::Status ListTables(const rocksdb::ColumnFamilyMetaData& files);
+  void ShareBlobFiles(const rocksdb::ColumnFamilyMetaData& files);
+  absl::Status Measure(const std::vector<const Table*>& with_deletions, Table* table) const;
+  absl::Status RecountTable(Table* table) const;
+  TableState StateOf(const Table& table, const std::multiset<uint64_t>& views) const;
+
+  const std::atomic<bool>* const canceled_;
+  rocksdb::Options options_;
+  std::map<uint64_t, Table> tables_;  // by file number
+  absl::Duration next_recount_ = -absl::InfiniteDuration();
+  uint64_t level0_since_ = UINT64_MAX;  // the lowest sequence number in level 0
 };
-
-// The steps for the regions with deletions up to `end`, or with many tables; the best yield first.
-// Requires: `num_entries` and `num_deletions` of the tables are filled in.
-std::vector<CleanupStep> TableSteps(const rocksdb::ColumnFamilyMetaData& family,
-                                    const RegionEnds& ends, const std::string& end);
-
-// A blob file goes when nothing in it is wanted any more. RocksDB can copy what is wanted out of
-// the oldest files of a region. Returns how many to empty: those that give back at least what is
-// written for them, with `table_bytes`. If there are none, but `must`, then all that have garbage.
-size_t BlobFilesToEmpty(const std::vector<rocksdb::BlobMetaData>& files, uint64_t table_bytes,
-                        bool must);
 
 }  // namespace etcdd::mvcc

@@ -143,14 +143,21 @@ class WritableFile final : public rocksdb::FSWritableFile {
   IOStatus Flush(const IOOptions&, IODebugContext*) override { return IOStatus::OK(); }
   IOStatus Sync(const IOOptions&, IODebugContext*) override { return file_.SyncData(); }
   IOStatus Fsync(const IOOptions&, IODebugContext*) override { return file_.SyncAll(); }
-  // Waits for the earlier ranges, and begins to write this one. So the WAL queues behind one range
-  // at most, also when the disk is slower than the writer.
+  // Begins to write this range. Several ranges are under way, which hides the disk's delay. Their
+  // sum is bounded, because the WAL queues behind them when the disk is slower than the writer.
   IOStatus RangeSync(uint64_t offset, uint64_t size, const IOOptions&, IODebugContext*) override {
+    constexpr uint64_t kUnderWayBytesMax = 2 << 20;
     if (!base::MayCall(SYS_sync_file_range)) return IOStatus::OK();
-    const int result = Retry([&] {
-      return sync_file_range(file_.fd(), 0, static_cast<off_t>(offset + size),
-                             SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
-    });
+    const auto sync_range = [this](uint64_t begin, uint64_t bytes, unsigned flags) {
+      return Retry([&] {
+        return sync_file_range(file_.fd(), static_cast<off_t>(begin), static_cast<off_t>(bytes),
+                               flags);
+      });
+    };
+    int result = sync_range(offset, size, SYNC_FILE_RANGE_WRITE);
+    if (result == 0 && offset > kUnderWayBytesMax) {
+      result = sync_range(0, offset - kUnderWayBytesMax, SYNC_FILE_RANGE_WAIT_BEFORE);
+    }
     const bool is_unsupported = errno == ENOSYS || errno == EPERM || errno == EACCES ||
                                 errno == EINVAL || errno == EOPNOTSUPP;
     // The kernel reports a write error only once, so the later sync would succeed.

@@ -32,9 +32,8 @@ uint32_t Extend(uint32_t seed, const char* data, size_t size) {
 namespace etcdd::mvcc {
 namespace {
 
-// One flushes, one compacts. The third keeps level 0 small during a long compaction.
+// One flushes, and one compacts each family.
 constexpr int kBackgroundThreads = 3;
-constexpr int kCompactionNice = 5;
 constexpr int kOpenFilesMax = 512;
 constexpr int kMemtablesMax = kWaitingMemtablesMax + 1;
 constexpr int kUnlimitedFiles = 1 << 24;
@@ -109,7 +108,7 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
 
 FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   rocksdb::BlockBasedTableOptions table;
-  table.block_size = 16 << 10;
+  table.block_size = kTableBlockBytes;
   table.format_version = 5;  // for a rollback: releases up to 1.1.0 read no newer one
   table.block_cache = rocksdb::NewLRUCache(ours.block_cache_bytes, kCachePartsLog2);
   table.cache_index_and_filter_blocks = true;
@@ -131,13 +130,18 @@ FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   // The other family is mostly small, so its levels fill from the top.
   options.level_compaction_dynamic_level_bytes = false;
   rocksdb::ColumnFamilyOptions key = options;
+  key.disable_auto_compactions = true;  // cleanup_plan.h decides
+  // With these three, RocksDB merges level 0 into the level above the last, at any size.
   key.level_compaction_dynamic_level_bytes = true;
-  // Deletions reach over all of the first level, so each merge of level 0 rewrites it.
-  key.max_bytes_for_level_base = kFileBytes / 4;
-  // Deletions wait above their records until a level is full. Larger upper levels hold more.
-  key.max_bytes_for_level_multiplier = 4;
+  key.max_bytes_for_level_base = 1;
+  key.max_bytes_for_level_multiplier = 1e15;
+  // The table of a flush stays in one piece, so that it shares its blob files with no other.
+  key.target_file_size_base = 4 * kFileBytes;
+  // A table of deletions ends when it overlaps so much. Each costs a sync in every merge.
+  key.max_compaction_bytes = 16 * kFileBytes;
+  key.enable_blob_garbage_collection = true;
+  key.blob_garbage_collection_age_cutoff = 1;
   key.blob_file_size = kFileBytes;
-  key.level0_file_num_compaction_trigger = 16;  // the deletions of one compaction mostly fit
   key.enable_blob_files = true;
   key.min_blob_size = kBlobBytesMin;
   key.blob_compression_type = rocksdb::kLZ4Compression;

@@ -21,8 +21,12 @@ inline constexpr int kWaitingMemtablesMax = 3;
 inline constexpr int kKeyLevel0FilesMax = 88;
 inline constexpr int kOtherLevel0FilesMax = 248;
 
-// Of a table file that a compaction or a load writes, and of a blob file.
+// Of a blob file, and of a table that a load writes.
 inline constexpr uint64_t kFileBytes = 16 << 20;
+// Of a table's block before compression.
+inline constexpr uint64_t kTableBlockBytes = 16 << 10;
+// How much nicer than the process a thread is that compacts.
+inline constexpr int kCompactionNice = 5;
 
 // Of all memtables together.
 uint64_t MemtablesBytesMax(const BackendMemory& ours);

@@ -24,12 +24,21 @@ std::string PrefixedKey(Bucket bucket, std::string_view key) {
   return result;
 }
 
-class RocksView : public View {
+}  // namespace
+
+class OpenViews::RocksView : public View {
  public:
-  RocksView(rocksdb::DB* db, const Families& families) : db_(db), families_(families) {
+  RocksView(rocksdb::DB* db, const Families& families, OpenViews* all)
+      : db_(db), families_(families), all_(all) {
+    const absl::MutexLock lock(&all_->mu_);
     options_.snapshot = db->GetSnapshot();
+    entry_ = all_->sequences_.insert(options_.snapshot->GetSequenceNumber());
   }
-  ~RocksView() override { db_->ReleaseSnapshot(options_.snapshot); }
+  ~RocksView() override {
+    db_->ReleaseSnapshot(options_.snapshot);
+    const absl::MutexLock lock(&all_->mu_);
+    all_->sequences_.erase(entry_);
+  }
   RocksView(const RocksView&) = delete;
   RocksView& operator=(const RocksView&) = delete;
 
@@ -46,10 +55,10 @@ class RocksView : public View {
  private:
   rocksdb::DB* const db_;
   const Families families_;
+  OpenViews* const all_;
   rocksdb::ReadOptions options_;
+  std::multiset<uint64_t>::iterator entry_;
 };
-
-}  // namespace
 
 absl::StatusOr<std::string> ReadRecord(rocksdb::DB* db, const Families& families,
                                        const rocksdb::ReadOptions& options, Bucket bucket,
@@ -118,8 +127,13 @@ absl::Status ScanRecords(
   return ReadStatus("backend scan failed", it->status());
 }
 
-std::unique_ptr<View> NewRocksView(rocksdb::DB* db, const Families& families) {
-  return std::make_unique<RocksView>(db, families);
+std::unique_ptr<View> OpenViews::NewView(rocksdb::DB* db, const Families& families) {
+  return std::make_unique<RocksView>(db, families, this);
+}
+
+std::multiset<uint64_t> OpenViews::Sequences() const {
+  const absl::MutexLock lock(&mu_);
+  return sequences_;
 }
 
 }  // namespace etcdd::mvcc

@@ -2,12 +2,16 @@
 
 // Reads of a RocksDB store. Private to this folder.
 
+#include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
+#include "absl/base/thread_annotations.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "absl/synchronization/mutex.h"
 #include "absl/types/span.h"
 #include "mvcc/backend/backend.h"
 #include "rocksdb/db.h"
@@ -35,7 +39,19 @@ absl::Status ScanRecords(
     std::string_view begin, std::string_view end,
     absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit);
 
-// `db` outlives the view.
-std::unique_ptr<View> NewRocksView(rocksdb::DB* db, const Families& families);
+// Makes views, and knows which are open: RocksDB tells only the oldest. Thread-safe.
+class OpenViews {
+ public:
+  // `db` and this object outlive the view.
+  std::unique_ptr<View> NewView(rocksdb::DB* db, const Families& families);
+  // The sequence number of each.
+  std::multiset<uint64_t> Sequences() const;
+
+ private:
+  class RocksView;
+
+  mutable absl::Mutex mu_;
+  std::multiset<uint64_t> sequences_ ABSL_GUARDED_BY(mu_);
+};
 
 }  // namespace etcdd::mvcc

@@ -37,10 +37,14 @@ RocksSpace::RocksSpace(std::shared_ptr<rocksdb::FileSystem> files, std::string d
 uint64_t RocksSpace::SpareBytes() const {
   uint64_t free = 0;
   if (!files_->GetFreeSpace(directory_, {}, &free, nullptr).ok()) return UINT64_MAX;
-  return free - std::min(free, kFreeBytesToOpen + memtables_->memory_usage());
+  // On a full disk the cleanup may use a part of the reserve, or it could never free space.
+  const uint64_t reserve = std::clamp(free / 2, kFreeBytesToOpen / 4, kFreeBytesToOpen);
+  return free - std::min(free, reserve + memtables_->memory_usage());
 }
 
-bool RocksSpace::Fits(uint64_t bytes) const { return SpareBytes() > bytes + bytes / kTakenPerLeft; }
+uint64_t RocksSpace::StepBytes() const {
+  return SpareBytes() / (kTakenPerLeft + 1) * kTakenPerLeft;
+}
 
 rocksdb::IOStatus RocksSpace::BeforeWrite(uint64_t bytes) {
   RunningCompaction& job = running_compaction;
@@ -76,19 +80,26 @@ void RocksSpace::TryAgain() {
   pauses_.clear();
 }
 
+void RocksSpace::BeginCompaction(uint64_t table) {
+  running_compaction = {.space = weak_from_this(), .oldest_table = table};
+}
+
+void RocksSpace::EndCompaction(const rocksdb::Status& status) {
+  running_compaction = {};
+  if (!status.IsNoSpace()) return;
+  const absl::MutexLock lock(&mu_);
+  short_until_ = clock_->Monotonic() + kShortageShownFor;
+}
+
 void RocksSpace::OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) {
-  running_compaction = {.space = weak_from_this()};
-  for (const rocksdb::CompactionFileInfo& table : info.input_file_infos) {
-    running_compaction.oldest_table = std::min(running_compaction.oldest_table, table.file_number);
-  }
+  uint64_t oldest = UINT64_MAX;
+  for (const auto& table : info.input_file_infos) oldest = std::min(oldest, table.file_number);
+  BeginCompaction(oldest);
 }
 
 void RocksSpace::OnCompactionCompleted(rocksdb::DB* /*db*/,
                                        const rocksdb::CompactionJobInfo& info) {
-  running_compaction = {};
-  if (!info.status.IsNoSpace()) return;
-  const absl::MutexLock lock(&mu_);
-  short_until_ = clock_->Monotonic() + kShortageShownFor;
+  EndCompaction(info.status);
 }
 
 }  // namespace etcdd::mvcc

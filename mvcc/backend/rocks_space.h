@@ -1,8 +1,8 @@
 #pragma once
 
-// Keeps RocksDB's compactions from filling the disk. Nobody knows beforehand how much one will
-// write, so it fails when it has used up its share of the free space. That loses nothing: RocksDB
-// deletes its output, and tries again later.
+// Keeps RocksDB's compactions from filling the disk. Others can use up the space while one runs,
+// so it fails when it has taken its share of the free space. That loses nothing: RocksDB deletes
+// its output, and it is tried again later.
 //
 // Thread-safe. Private to this folder.
 
@@ -27,10 +27,8 @@ class RocksSpace final : public rocksdb::EventListener,
   RocksSpace(std::shared_ptr<rocksdb::FileSystem> files, std::string directory,
              std::shared_ptr<const rocksdb::WriteBufferManager> memtables);
 
-  // The free space, without what the next flush and the next start need. Blocks.
-  uint64_t SpareBytes() const;
-  // Whether a compaction may write so much. Blocks.
-  bool Fits(uint64_t bytes) const;
+  // How much a compaction may write. Blocks.
+  uint64_t StepBytes() const;
   // Call it before each write to a table or blob file. Only a compaction's thread gets an error.
   static rocksdb::IOStatus BeforeWrite(uint64_t bytes);
 
@@ -40,7 +38,10 @@ class RocksSpace final : public rocksdb::EventListener,
   // disk has more room. This ends that time.
   void TryAgain();
 
-  // RocksDB calls both on the thread that does the work.
+  // On the thread that does the work. `table` is one of the input, and the same in each attempt.
+  void BeginCompaction(uint64_t table);
+  void EndCompaction(const rocksdb::Status& status);
+  // RocksDB calls these for the compactions on its own threads.
   void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
   void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
 
@@ -50,6 +51,8 @@ class RocksSpace final : public rocksdb::EventListener,
     uint64_t too_few_bytes = 0;  // spare ones
   };
 
+  // The free space, without what the next flush and the next start need.
+  uint64_t SpareBytes() const;
   bool Allows(uint64_t oldest_table, uint64_t written_bytes);
 
   const std::shared_ptr<rocksdb::FileSystem> files_;

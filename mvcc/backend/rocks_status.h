@@ -24,6 +24,7 @@ inline absl::Status ToStatus(std::string_view what, const rocksdb::Status& statu
   const std::string text = absl::StrCat(std::string(what), ": ", status.ToString());
   if (status.IsNotFound()) return absl::NotFoundError(text);
   if (status.IsCorruption() || IsLost(status)) return absl::DataLossError(text);
+  if (status.IsNoSpace()) return absl::ResourceExhaustedError(text);
   return absl::InternalError(text);
 }
 

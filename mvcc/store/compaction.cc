@@ -1,7 +1,6 @@
 #include "mvcc/store/compaction.h"
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "mvcc/store/store_state.h"
@@ -18,16 +17,6 @@ constexpr uint32_t kPlainKeysPerPruned = 16;
 constexpr uint32_t kPlainKeysPerTightened = 256;
 // A step hashes about so much. The caller's pauses are short, and would not slow longer steps down.
 constexpr size_t kHashStepBytes = 1 << 20;
-// To give space back costs a flush, so it waits until this part of the store is removed, or so
-// many bytes.
-constexpr uint64_t kPartsPerHint = 20;
-constexpr uint64_t kBytesPerHint = 8 << 20;
-// It also writes a small table for each region with deletions, so a large store waits for more.
-constexpr uint64_t kPartsPerHintMax = 100;
-// The backend guesses its garbage from numbers of records. This bounds what a wrong guess leaves.
-constexpr uint64_t kStoredPerLiveByteMax = 2;
-// Less garbage than this is too expensive to remove.
-constexpr uint64_t kLivePerGarbageByte = 20;
 constexpr uint64_t kRecordOverheadBytes = 32;  // beside key and value, about
 
 std::shared_ptr<Backend> BackendOf(const StoreState& state) {
@@ -120,7 +109,7 @@ bool Compaction::PruneSlice(std::vector<KeyRevision>* found) {
     index.Erase(&path);
   }
   const uint64_t bytes = index.UsageOf({}, {}).all_bytes();
-  state_->unhinted_bytes_ += bytes_before - bytes + found->size() * kRecordOverheadBytes;
+  removed_bytes_ += bytes_before - bytes + found->size() * kRecordOverheadBytes;
   if (!valid && keep_hash_ && keep_any_ && bytes > state_->options_.whole_hash_bytes_max) {
     deferred_ = std::make_shared<DeferredHash>();
   }
@@ -180,13 +169,6 @@ bool Compaction::RemoveStep(Batch* batch) {
 void Compaction::Finish() {
   ETCDD_CHECK(phase_ == Phase::kWritten);
   phase_ = Phase::kFinished;
-  const std::shared_ptr<Backend> backend = BackendOf(*state_);
-  const bool is_almost_full = backend->SizeBytes() > state_->options_.almost_full_bytes;
-  const uint64_t used = backend->SizeInUseBytes();
-  const uint64_t bytes_min =
-      is_almost_full ? 0 : std::clamp(kBytesPerHint, used / kPartsPerHintMax, used / kPartsPerHint);
-  uint64_t live_bytes = state_->inventory_.records * kRecordOverheadBytes;
-  uint64_t goal_bytes = state_->options_.almost_full_bytes;
   {
     absl::MutexLock lock(&state_->mu_);
     state_->finished_compact_ = std::max(state_->finished_compact_, revision_);
@@ -199,18 +181,8 @@ void Compaction::Finish() {
     } else if (keep_hash_) {
       hashes.push_back(result);
     }
-    if (state_->unhinted_bytes_ < bytes_min) return;
-    // About as much history returns until the next hint, and must not set off etcd's size alert.
-    const bool is_known = state_->unhinted_bytes_ < INT64_MAX;  // not after a start
-    if (is_known) goal_bytes -= std::min(goal_bytes, state_->unhinted_bytes_);
-    state_->unhinted_bytes_ = 0;
-    live_bytes += state_->index_->UsageOf({}, {}).all_bytes();
   }
-  // A goal below the live data makes every hint rewrite all tables. Only a full store needs it.
-  const uint64_t goal_min = live_bytes + live_bytes / kLivePerGarbageByte;
-  if (goal_min < state_->options_.almost_full_bytes) goal_bytes = std::max(goal_bytes, goal_min);
-  backend->CompactHint(EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}),
-                       std::min(goal_bytes, kStoredPerLiveByteMax * live_bytes));
+  BackendOf(*state_)->CompactHint(removed_bytes_);
 }
 
 }  // namespace etcdd::mvcc

@@ -50,7 +50,7 @@ class Compaction {
   bool removes_next() const { return phase_ == Phase::kRemove; }
 
   // Requires: Step said false and its batch was written. Publishes finished_compact_revision and
-  // the hash (MAINT-029), and has the backend give space back if that is worth it.
+  // the hash (MAINT-029), and tells the backend about the garbage.
   void Finish();
 
   uint64_t removed() const { return garbage_next_; }
@@ -77,6 +77,7 @@ class Compaction {
   std::vector<KeyRevision> garbage_;  // what pruning found; sorted when it is done
   size_t garbage_seen_ = 0;           // before it: passed by the hash
   size_t garbage_next_ = 0;           // before it: already in a batch
+  uint64_t removed_bytes_ = 0;        // of the records in garbage_, about
   bool keep_any_ = false;             // some key has a revision that stays
   std::string hash_from_;             // next record to look at
   RevisionHasher hasher_;

@@ -58,7 +58,7 @@ bool DoesWithoutIndex(const StoreState& s, const StoreStats& stats, double margi
   // Keys share this memory with values, and never get the last quarter.
   const uint64_t memory = s.options_.resident_bytes_max;
   const uint64_t spare = memory - std::min(stats.key_bytes, memory / 4 * 3);
-  return exceeds(names, s.options_.almost_full_bytes / 5 * 2) &&
+  return exceeds(names, s.options_.quota_bytes / 100 * 35) &&
          exceeds(spare, s.inventory_.records * kScanBytesPerRecord);
 }
 

@@ -85,7 +85,7 @@ struct StoreOptions {
   uint32_t compaction_step_keys_max = 500;
   // A compaction that leaves more keys and values than this hashes only what it removes.
   uint64_t whole_hash_bytes_max = 16 << 20;
-  uint64_t almost_full_bytes = UINT64_MAX;  // above this size each compaction gives space back
+  uint64_t quota_bytes = UINT64_MAX;  // decides whether the stored index is worth its disk space
   // So many sweeps may begin while writes are held once. A step passes so many keys.
   uint32_t sweeps_max = 128;
   uint32_t sweep_step_keys_max = 512;

@@ -307,8 +307,6 @@ void StoreState::Load(StoreContent* content) {
     orphans_ = std::move(content->orphans);
     compaction_hashes_.clear();
     deferred_hash_ = nullptr;
-    // Where it is not known, the next compaction gives a hint.
-    unhinted_bytes_ = compact > 0 || !content->indexed.head.has_sizes ? INT64_MAX : 0;
     held_.clear();
     removed_early_ = {};
     ++loads_;

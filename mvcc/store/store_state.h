@@ -208,8 +208,6 @@ class StoreState {
   std::deque<HashKvResult> compaction_hashes_ ABSL_GUARDED_BY(mu_);
   // Of the last compaction, until it is asked for or the next one begins.
   std::shared_ptr<const DeferredHash> deferred_hash_ ABSL_GUARDED_BY(mu_);
-  // What compactions have removed since the last Backend::CompactHint, about.
-  uint64_t unhinted_bytes_ ABSL_GUARDED_BY(mu_) = 0;
   int64_t finished_compact_ ABSL_GUARDED_BY(mu_) = -1;
   // The highest revision up to which a compaction may have removed something.
   int64_t begun_compact_ ABSL_GUARDED_BY(mu_) = -1;

@@ -6,12 +6,14 @@ etcdd_library(
     image_transfer.cc
     install_image.cc
     snapshot_policy.cc
+    receive_image.cc
   HEADERS
     snapshot_installer.h
     snapshot_provider.h
     image_transfer.h
     install_image.h
     snapshot_policy.h
+    receive_image.h
   DEPENDS
     absl::any_invocable
     absl::status

@@ -58,42 +58,6 @@ class DatabaseSource : public consensus::ImageSource {
   bool measured_ = false;
 };
 
-// Writes an image to its file, and checks it and that it contains exactly the entries up to an
-// index. An error is final.
-class ImageFileSink : public consensus::ImageSink {
- public:
-  ImageFileSink(std::unique_ptr<snap::DbFileWriter> writer, uint64_t index)
-      : writer_(std::move(writer)), index_(index) {}
-
-  absl::Status Append(std::string_view piece) override {
-    ETCDD_RETURN_IF_ERROR(status_);
-    status_ = parser_.Append(
-        piece, [this](mvcc::Bucket bucket, std::string_view key, std::string_view value) {
-          if (bucket == mvcc::Bucket::kMeta && key == kConsistentIndexKey && value.size() == 8) {
-            contained_ = base::ReadBigEndian64(value.data());
-          }
-          return absl::OkStatus();
-        });
-    if (status_.ok()) status_ = writer_->Append(piece);
-    return status_;
-  }
-
-  absl::Status Commit() override {
-    ETCDD_RETURN_IF_ERROR(status_);
-    ETCDD_RETURN_IF_ERROR(parser_.Finish());
-    if (contained_ == index_) return writer_->Commit();
-    return absl::DataLossError(absl::StrCat("the backend image contains entries up to index ",
-                                            contained_, ", its snapshot up to ", index_));
-  }
-
- private:
-  const std::unique_ptr<snap::DbFileWriter> writer_;
-  const uint64_t index_;
-  uint64_t contained_ = 0;
-  mvcc::ImageParser parser_;
-  absl::Status status_;
-};
-
 }  // namespace
 
 absl::StatusOr<BackendImage> ImageOf(std::shared_ptr<const mvcc::Backend> backend, ImageForm form) {
@@ -117,12 +81,6 @@ absl::StatusOr<BackendImage> ImageOf(std::shared_ptr<const mvcc::Backend> backen
     image.source = std::make_unique<BackendSource>(std::move(backend), std::move(view));
   }
   return image;
-}
-
-absl::StatusOr<std::unique_ptr<consensus::ImageSink>> ReceiveImage(snap::DbFiles& files,
-                                                                   uint64_t index) {
-  ETCDD_ASSIGN_OR_RETURN(auto writer, files.Receive(index));
-  return std::make_unique<ImageFileSink>(std::move(writer), index);
 }
 
 }  // namespace etcdd::server

@@ -1,7 +1,6 @@
 #pragma once
 
-// The image of a backend on both ends of its way from member to member: read from the backend of
-// one, written into the snap directory of the other.
+// Reads a backend as a database snapshot for another member. receive_image.h is the other end.
 
 #include <cstdint>
 #include <memory>
@@ -9,7 +8,6 @@
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
 #include "server/consensus/transport.h"
-#include "snap/db_file.h"
 
 namespace etcdd::server {
 
@@ -27,10 +25,5 @@ enum class ImageForm { kRecords, kEtcdDatabase };
 // The backend as it is now. Cheap; the reading is done by the source.
 absl::StatusOr<BackendImage> ImageOf(std::shared_ptr<const mvcc::Backend> backend,
                                      ImageForm form = ImageForm::kRecords);
-
-// Writes an image that comes in as INDEX.snap.db. Commit answers DataLoss for one that is damaged
-// or does not contain exactly the entries up to `index`. `files` must outlive the sink.
-absl::StatusOr<std::unique_ptr<consensus::ImageSink>> ReceiveImage(snap::DbFiles& files,
-                                                                   uint64_t index);
 
 }  // namespace etcdd::server

@@ -14,8 +14,6 @@
 namespace etcdd::server {
 namespace {
 
-constexpr absl::Duration kProgressInterval = absl::Seconds(5);
-
 absl::Status CheckIndex(const mvcc::Backend& backend, const std::string& path, uint64_t index) {
   ETCDD_ASSIGN_OR_RETURN(const uint64_t contained, ReadConsistentIndex(backend));
   if (contained == index) return absl::OkStatus();
@@ -24,45 +22,26 @@ absl::Status CheckIndex(const mvcc::Backend& backend, const std::string& path, u
                    ") does not match with snapshot (index ", index, ")"));
 }
 
-// Makes a complete and durable backend of the image in `draft`, and closes it.
+// Makes a complete and durable backend of INDEX.snap.db in `draft`, and closes it.
 absl::Status LoadDraft(const InstallOptions& options, uint64_t index, const std::string& draft) {
   const snap::DbFiles files(*options.fs, options.snap_dir);
   ETCDD_ASSIGN_OR_RETURN(snap::DbFileReader reader, files.Open(index));
   const absl::Duration begin = options.clock->Monotonic();
-  absl::Duration told = begin;
-  uint64_t bytes = 0;
-  const auto tell = [&](std::string_view message) {
-    ETCDD_LOG(kInfo, message,
-              {{"path", files.PathOf(index)},
-               {"bytes", bytes},
-               {"total-bytes", reader.bytes()},
-               {"took", base::LogDuration(options.clock->Monotonic() - begin)}});
-  };
-  // Passes the image on, and says every few seconds how far it is.
-  const auto next = [&]() -> absl::StatusOr<std::string> {
-    if (options.cancelled && options.cancelled()) {
-      return absl::CancelledError("installing a snapshot was given up");
-    }
-    const absl::Duration now = options.clock->Monotonic();
-    if (now - told >= kProgressInterval) {
-      told = now;
-      tell("loading database snapshot");
-    }
-    ETCDD_ASSIGN_OR_RETURN(std::string piece, reader.Next());
-    bytes += piece.size();
-    return piece;
-  };
-
-  ETCDD_RETURN_IF_ERROR(options.fs->RemoveTree(draft));
+  ETCDD_LOG(kInfo, "loading database snapshot",
+            {{"path", files.PathOf(index)}, {"total-bytes", reader.bytes()}});
   {
     ETCDD_ASSIGN_OR_RETURN(const std::unique_ptr<mvcc::Backend> backend,
                            options.open_backend(draft));
-    ETCDD_RETURN_IF_ERROR(mvcc::LoadImage(next, *backend));
+    ETCDD_RETURN_IF_ERROR(mvcc::LoadImage([&reader] { return reader.Next(); }, *backend));
     ETCDD_RETURN_IF_ERROR(CheckIndex(*backend, files.PathOf(index), index));
     ETCDD_RETURN_IF_ERROR(backend->Flush());
   }
-  tell("loaded database snapshot");
-  return options.fs->SyncDir(draft);
+  ETCDD_LOG(kInfo, "loaded database snapshot",
+            {{"path", files.PathOf(index)},
+             {"bytes", reader.bytes()},
+             {"total-bytes", reader.bytes()},
+             {"took", base::LogDuration(options.clock->Monotonic() - begin)}});
+  return MarkAsReceived(*options.fs, draft);
 }
 
 absl::StatusOr<std::shared_ptr<mvcc::Backend>> OpenInstalled(const InstallOptions& options,
@@ -77,6 +56,16 @@ void RemoveLeftover(base::FileSystem& fs, const std::string& path) {
     ETCDD_LOG(kWarn, "failed to remove a stale database", {{"path", path},
                                                            base::LogField(removed)});
   }
+}
+
+absl::StatusOr<std::shared_ptr<mvcc::Backend>> InstallFile(const InstallOptions& options,
+                                                           uint64_t index) {
+  const std::string draft =
+      UnusedIncomingPath(*options.fs, BackendHome(*options.fs, options.snap_dir), index);
+  const absl::Status loaded = LoadDraft(options, index, draft);
+  if (loaded.ok()) return InstallImage(options, index);
+  RemoveLeftover(*options.fs, draft);
+  return loaded;
 }
 
 // Why a backend that does not reach the log's snapshot cannot be used (BOOT-035).
@@ -117,15 +106,10 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> InstallImage(const InstallOptions
   }
   if (current.exists && current.index == index) return OpenInstalled(options, current.path);
 
-  const std::string home = BackendHome(*options.fs, options.snap_dir);
-  const std::string path = BackendDirPath(home, index);
-  const std::string draft = BackendDraftPath(home, index);
-  if (absl::Status status = LoadDraft(options, index, draft); !status.ok()) {
-    RemoveLeftover(*options.fs, draft);
-    return status;
-  }
-  ETCDD_RETURN_IF_ERROR(options.fs->Rename(draft, path));
-  ETCDD_RETURN_IF_ERROR(options.fs->SyncDir(home));
+  ETCDD_ASSIGN_OR_RETURN(const std::string path,
+                         UseReceivedBackend(*options.fs, options.snap_dir, index));
+  const absl::Status removed = RemoveReceivedBackendsUpTo(*options.fs, options.snap_dir, index);
+  if (!removed.ok()) ETCDD_LOG(kWarn, "failed to purge files", {base::LogField(removed)});
   return OpenInstalled(options, path);
 }
 
@@ -145,7 +129,7 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> RecoverSnapshotBackend(
   }
   ETCDD_LOG(kInfo, "Recovering from snapshot backend",
             {{"consistent-index", consistent_index}, {"snapshot-index", snapshot_index}});
-  absl::StatusOr<std::shared_ptr<mvcc::Backend>> installed = InstallImage(options, snapshot_index);
+  absl::StatusOr<std::shared_ptr<mvcc::Backend>> installed = InstallFile(options, snapshot_index);
   backend.reset();  // not before: only now is its directory known to be stale
   if (installed.ok()) return installed;
   return absl::Status(installed.status().code(),

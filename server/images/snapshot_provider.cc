@@ -1,5 +1,6 @@
 #include "server/images/snapshot_provider.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -17,6 +18,10 @@ namespace {
 using base::ApiError;
 using base::ErrorId;
 
+constexpr int kSnapshotPauseGrowth = 4;
+// The pause stops growing once failed transfers cost no more than this on average.
+constexpr uint64_t kFailedSnapshotBytesPerSecond = 512 << 10;
+
 std::string HolderFor(raft::NodeId id) { return absl::StrCat("image for ", absl::Hex(id)); }
 
 }  // namespace
@@ -26,6 +31,10 @@ std::string HolderFor(raft::NodeId id) { return absl::StrCat("image for ", absl:
 void SnapshotProvider::Send(raft::Message message) {
   ETCDD_CHECK(message.snapshot != nullptr);
   const raft::NodeId to = message.to;
+  const auto backoff = backoffs_.find(to);
+  if (backoff != backoffs_.end() && parts_.clock->Monotonic() < backoff->second.retry_at) {
+    return Refuse(to);
+  }
   // Raft will go on behind the snapshot it has in mind until the member says what it has.
   const uint64_t next = message.snapshot->index + 1;
   auto send = [this, to, next, message = std::move(message)](ImageForm form) mutable {
@@ -87,11 +96,13 @@ absl::Status SnapshotProvider::SendState(const SnapshotPoint& state, raft::Messa
   snapshot->data = base::Bytes::Copy(state.membership_document);
   message.snapshot = std::move(snapshot);
   in_flight_.insert(message.to);
+  const uint64_t bytes = state.backend->SizeInUseBytes();
+  backoffs_[message.to].snapshot_bytes = bytes;
   ETCDD_LOG(kInfo, "sending merged snapshot",
             {{"from", base::LogId(parts_.cluster->local_member_id())},
              {"to", base::LogId(message.to)},
              {"snapshot-index", state.index},
-             {"bytes", state.backend->SizeInUseBytes()}});
+             {"bytes", bytes}});
   transport_->SendSnapshot(std::move(message), std::move(image->source));
   return absl::OkStatus();
 }
@@ -107,8 +118,28 @@ void SnapshotProvider::OnSent(raft::NodeId id, bool ok) {
   ETCDD_CHECK(in_flight_.contains(id));
   if (stopped_) return;
   parts_.raft->ReportSnapshot(id, ok);
-  if (!ok) return ReleaseEntries(id);
+  if (!ok) {
+    BackOff(id);
+    return ReleaseEntries(id);
+  }
+  backoffs_.erase(id);
   HoldEntriesFor(id, parts_.clock->Monotonic() + kEntriesHeldAfterSnapshot);
+}
+
+void SnapshotProvider::BackOff(raft::NodeId id) {
+  std::erase_if(backoffs_,
+                [this](const auto& one) { return parts_.cluster->member(one.first) == nullptr; });
+  const membership::Member* const member = parts_.cluster->member(id);
+  if (member == nullptr) return;
+  Backoff& backoff = backoffs_[id];
+  const absl::Duration grown =
+      std::min({std::max(kSnapshotPauseGrowth * backoff.pause, timeouts_.election),
+                absl::Seconds(backoff.snapshot_bytes / kFailedSnapshotBytesPerSecond),
+                member->is_learner ? kLearnerSnapshotPauseMax : kVoterSnapshotPauseMax});
+  backoff.pause = std::max(grown, timeouts_.election / 2);
+  backoff.retry_at = parts_.clock->Monotonic() + backoff.pause;
+  ETCDD_LOG(kWarn, "delaying the next snapshot for a member; check its disk and its network",
+            {{"remote-peer-id", base::LogId(id)}, {"pause", base::LogDuration(backoff.pause)}});
 }
 
 // The member takes the image in before it can ask for the entries behind it, and then it has to

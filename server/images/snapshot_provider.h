@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <set>
 
 #include "absl/status/status.h"
@@ -32,6 +33,9 @@ inline constexpr absl::Duration kEntriesHeldAfterSnapshot = absl::Seconds(30);
 inline constexpr absl::Duration kHeldEntriesCheckInterval = absl::Seconds(1);
 // The limit of concurrent snapshot transfers, including those whose entries are still retained.
 inline constexpr size_t kSnapshotsInFlightMax = 16;
+// The longest pause after failed transfers. The quorum may need a voter, so it waits less.
+inline constexpr absl::Duration kVoterSnapshotPauseMax = absl::Seconds(30);
+inline constexpr absl::Duration kLearnerSnapshotPauseMax = absl::Minutes(5);
 
 class SnapshotProvider {
  public:
@@ -56,7 +60,8 @@ class SnapshotProvider {
   }
   void Stop() { stopped_ = true; }
 
-  // Sends the snapshot that raft requests for `message.to`, and reports the result to raft.
+  // Sends the snapshot that raft requests for `message.to`, and reports the result to raft. After
+  // a failed transfer, it sends that member none for a pause that grows with each failure.
   void Send(raft::Message message);
   // Sends a snapshot to a member that repairs its database. Fails if none can be sent now: for
   // example, the applied index is below `index_min`, or `as_leader` is set and this member is not
@@ -66,6 +71,13 @@ class SnapshotProvider {
   void OnSent(raft::NodeId id, bool ok);
 
  private:
+  struct Backoff {
+    uint64_t snapshot_bytes = 0;  // of the last attempt
+    absl::Duration pause;         // after the last failure; zero if none has failed
+    absl::Duration retry_at = -absl::InfiniteDuration();
+  };
+
+  void BackOff(raft::NodeId id);
   void Refuse(raft::NodeId to);
   // Sends `message` with `state` as its snapshot.
   absl::Status SendState(const SnapshotPoint& state, raft::Message message,
@@ -82,6 +94,7 @@ class SnapshotProvider {
   PeerClient* peers_ = nullptr;
   // The receiver of each snapshot that is being sent or whose later entries are retained.
   std::multiset<raft::NodeId> in_flight_;
+  std::map<raft::NodeId, Backoff> backoffs_;  // by receiver, until a transfer succeeds
   bool stopped_ = false;
   base::Lifetime lifetime_;
 };

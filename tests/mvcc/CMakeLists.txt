@@ -7,7 +7,7 @@ etcdd_test(NAME backend_test
   SOURCES backend_test.cc
   DEPENDS etcdd_mem_backend etcdd_backend etcdd_rocks_backend absl::strings)
 etcdd_test(NAME rocks_backend_test
-  SOURCES rocks_backend_test.cc rocks_options_test.cc rocks_pace_test.cc
+  SOURCES rocks_backend_test.cc rocks_options_test.cc cleanup_plan_test.cc rocks_mutex_files_test.cc
   DEPENDS etcdd_backend etcdd_rocks_backend absl::strings RocksDB::rocksdb-shared)
 # The test counts the bytes that reach base::Crc32c.
 target_link_options(rocks_backend_test PRIVATE

@@ -237,7 +237,7 @@ TYPED_TEST(BackendTest, ViewsAreStable) {
   this->Delete(Bucket::kKey, "a");
   this->Put(Bucket::kKey, "b", "3");
   ASSERT_TRUE(this->backend().Flush().ok());
-  this->backend().CompactHint("zzz", UINT64_MAX);
+  this->backend().CompactHint(2 << 20);
 
   EXPECT_THAT(this->Scan(*first, Bucket::kKey), ElementsAre(Pair("a", "1"), Pair("b", "1")));
   EXPECT_THAT(this->Scan(*second, Bucket::kKey), ElementsAre(Pair("a", "2"), Pair("c", "2")));
@@ -349,7 +349,7 @@ TYPED_TEST(BackendTest, CrashLosesOnlyASuffixOfWholeBatches) {
         flushed = next + 1;
       }
       // Runs beside the writes, and flushes as well.
-      if (random() % 50 == 0) this->backend().CompactHint(Key(next), UINT64_MAX);
+      if (random() % 50 == 0) this->backend().CompactHint(2 << 20);
     }
     this->disk_.Crash();
     const auto records = this->Scan(Bucket::kKey);
@@ -364,7 +364,7 @@ TYPED_TEST(BackendTest, CrashLosesOnlyASuffixOfWholeBatches) {
   EXPECT_GT(next, 0);
 }
 
-TYPED_TEST(BackendTest, SizeGrowsWithSmallWritesAndShrinksOnlyByCompaction) {
+TYPED_TEST(BackendTest, SizeGrowsWithSmallWritesAndShrinksAfterACompaction) {
   for (int i = 0; i < 100; ++i) {
     const uint64_t before = this->backend().SizeBytes();
     this->Put(Bucket::kKey, Key(i), "a little");
@@ -382,8 +382,7 @@ TYPED_TEST(BackendTest, SizeGrowsWithSmallWritesAndShrinksOnlyByCompaction) {
   EXPECT_GT(full, 1900u * 1000);
   for (int i = 0; i < 2000; ++i) this->Delete(Bucket::kKey, Key(i));
   ASSERT_TRUE(this->backend().Flush().ok());
-  EXPECT_GE(this->backend().SizeBytes(), full);
-  this->backend().CompactHint(Key(2000), UINT64_MAX);
+  this->backend().CompactHint(2 << 20);
   // Compaction runs beside; the figure must come down while nothing else happens.
   while (this->backend().SizeBytes() >= full) std::this_thread::yield();
   EXPECT_THAT(this->Scan(Bucket::kKey), IsEmpty());

@@ -1,4 +1,4 @@
-// What a compaction of a large store reads, and when it asks the backend for space (ADR 0030).
+// What a compaction of a large store reads, and what it tells the backend (ADR 0030).
 
 #include <cstdint>
 #include <memory>
@@ -22,15 +22,10 @@ class CountingBackend : public MemBackend {
       return visit(key, value);
     });
   }
-  void CompactHint(std::string_view end, uint64_t goal) override {
-    ++hints;
-    MemBackend::CompactHint(end, goal);
-  }
-  uint64_t SizeInUseBytes() const override { return MemBackend::SizeInUseBytes() + old_bytes; }
+  void CompactHint(uint64_t deleted_bytes) override { hinted_bytes = deleted_bytes; }
 
-  uint64_t old_bytes = 0;
   mutable int scanned = 0;
-  int hints = 0;
+  uint64_t hinted_bytes = 0;
 };
 
 class CompactionCostTest : public StoreFixture {
@@ -99,41 +94,13 @@ TEST_F(CompactionCostTest, NoHashIsMadeOfWhatTheNextCompactionHasBegunToRemove) 
       base::IsApiError(store_->HashKv(first.hash_revision).status(), base::ErrorId::kCompacted));
 }
 
-TEST_F(CompactionCostTest, SpaceIsAskedForWhenATwentiethIsRemoved) {
-  for (int round = 1; round <= 4; ++round) {
-    for (int key = 0; key < kKeys * 3 / 100; ++key) Replace(key);
+TEST_F(CompactionCostTest, TheBackendLearnsHowMuchEachCompactionHasDeleted) {
+  for (const int keys : {30, 0, 2}) {
+    for (int key = 0; key < keys; ++key) Replace(key);
+    Put(absl::StrCat("new", keys), "");
     CompactAll();
-    EXPECT_EQ(counts_->hints, round / 2);
+    EXPECT_NEAR(static_cast<double>(counts_->hinted_bytes), keys * 1050, keys * 50);
   }
-}
-
-TEST_F(CompactionCostTest, ALargeStoreAsksForSpaceWhenAHundredthIsRemoved) {
-  counts_->old_bytes = 1500 << 20;
-  for (int round = 1; round <= 2; ++round) {
-    for (int i = 0; i < 10; ++i) Put("large", std::string(1 << 20, 'v'));
-    CompactAll();
-    EXPECT_EQ(counts_->hints, round / 2);
-  }
-}
-
-TEST_F(CompactionCostTest, AStoreThatIsAlmostFullAsksForSpaceEachTime) {
-  options_.almost_full_bytes = counts_->SizeBytes() / 2;
-  Open();
-  for (int round = 1; round <= 3; ++round) {
-    Replace(1);
-    CompactAll();
-    EXPECT_EQ(counts_->hints, round);
-  }
-}
-
-TEST_F(CompactionCostTest, SpaceThatAnEarlierRunHasLeftIsAskedFor) {
-  Replace(1);
-  CompactAll();
-  ASSERT_EQ(counts_->hints, 0);
-  Open();
-  Replace(2);
-  CompactAll();
-  EXPECT_EQ(counts_->hints, 1);
 }
 
 }  // namespace

@@ -224,7 +224,7 @@ absl::Status MemBackend::Flush() {
   return absl::OkStatus();
 }
 
-void MemBackend::CompactHint(std::string_view /*key_bucket_end*/, uint64_t /*size_goal_bytes*/) {
+void MemBackend::CompactHint(uint64_t /*deleted_bytes*/) {
   absl::MutexLock lock(&mu_);
   live_bytes_max_ = live_bytes_;
 }

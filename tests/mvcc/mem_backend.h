@@ -47,7 +47,7 @@ class MemBackend : public PlainBackend {
   std::unique_ptr<View> NewView() const override;
   absl::Status Flush() override;
   // Deletions free memory at once; this only takes SizeBytes back to what is in use.
-  void CompactHint(std::string_view key_bucket_end, uint64_t size_goal_bytes) override;
+  void CompactHint(uint64_t deleted_bytes) override;
   void WhenCompacted(Compacted done) override { done(absl::OkStatus()); }
   // Content plus a fixed overhead per record; the first is the high-water mark since the last
   // CompactHint or crash (a file does not shrink by itself either).

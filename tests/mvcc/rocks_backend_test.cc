@@ -9,6 +9,7 @@
 #include <atomic>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <memory>
 #include <random>
 #include <string>
@@ -19,7 +20,6 @@
 #include "absl/synchronization/notification.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/rocks_garbage.h"
 
 // CMakeLists.txt has the linker send all calls of base::Crc32c through CountedCrc32c.
 #define CRC32C_NAME "_ZN5etcdd4base6Crc32cEjSt17basic_string_viewIcSt11char_traitsIcEE"
@@ -86,10 +86,19 @@ class RocksBackendTest : public ::testing::Test {
     for (int i = first; i < last; i += step) batch->Delete(Bucket::kKey, Key(i));
     ASSERT_TRUE(backend_->Write(*batch).ok());
   }
+  static bool Eventually(const std::function<bool()>& holds) {
+    absl::Notification never;
+    for (int i = 0; i < 6000; ++i) {
+      if (holds()) return true;
+      never.WaitForNotificationWithTimeout(absl::Milliseconds(10));
+    }
+    return false;
+  }
   // As after a compaction of the store.
-  void Compact(int end) {
-    backend_->CompactHint(Key(end), UINT64_MAX);
-    WaitUntilCompacted();
+  double MeasuredSize() {
+    backend_->CompactHint(1 << 30);
+    EXPECT_TRUE(Eventually([this] { return backend_->UnmeasuredGarbageBytes() == 0; }));
+    return static_cast<double>(backend_->SizeInUseBytes());
   }
   void WaitUntilCompacted() {
     absl::Notification done;
@@ -132,7 +141,6 @@ TEST_F(RocksBackendTest, WhatAViewHasKeptGoesWithIt) {
     Put(0, 1000, bytes);
     auto older = backend_->NewView();
     Delete(0, 990);
-    backend_->CompactHint(Key(1000), UINT64_MAX);
     const auto newer = backend_->NewView();
     absl::Notification done;
     backend_->WhenCompacted([&done](const absl::Status& status) {
@@ -150,7 +158,6 @@ TEST_F(RocksBackendTest, ClosesWhileACompactionWaitsForAView) {
   Put(0, 10);
   auto view = backend_->NewView();
   Delete(0, 10);
-  backend_->CompactHint(Key(10), UINT64_MAX);
   backend_->WhenCompacted([](const absl::Status&) {});
   view.reset();
   Open();
@@ -298,7 +305,7 @@ TEST_F(RocksBackendTest, RoomOfDeletedValuesComesBack) {
   for (int i = 0; i < 1000; ++i) {
     if (i % 10 != 0) Delete(i, i + 1);
   }
-  Compact(1000);
+  WaitUntilCompacted();
   EXPECT_LT(backend_->SizeBytes(), 150 * kValueBytes);
   Open();
   for (int i = 0; i < 1000; i += 10) EXPECT_EQ(*backend_->Get(Bucket::kKey, Key(i)), Value(i));
@@ -308,7 +315,7 @@ TEST_F(RocksBackendTest, RoomComesBackWhenEverythingIsDeleted) {
   Put(0, 500);
   ASSERT_TRUE(backend_->Flush().ok());
   Delete(0, 500);
-  Compact(500);
+  WaitUntilCompacted();
   EXPECT_LT(backend_->SizeBytes(), 100000u);
   EXPECT_TRUE(Files(".blob").empty());
 }
@@ -320,19 +327,20 @@ TEST_F(RocksBackendTest, DeletionsThatMetTheirRecordsInMemoryDoNotStay) {
   Open();
   Put(0, kRecords, 0);
   Delete(0, kRecords);
-  Compact(kRecords);
+  WaitUntilCompacted();
   EXPECT_LE(backend_->SizeBytes(), kEmptyBytesMax);
 }
 
 TEST_F(RocksBackendTest, OldTablesStayWhenNewRecordsAreDeleted) {
   Put(0, 3000, 1000);
-  Compact(3000);
+  WaitUntilCompacted();
   std::vector<std::filesystem::path> old = Files(".sst");
   std::erase_if(old, [](const auto& file) { return std::filesystem::file_size(file) < 500'000; });
-  ASSERT_FALSE(old.empty());
+  ASSERT_GE(old.size(), 3u);
+  old.pop_back();  // a small table is joined with its new neighbour
   Put(4000, 4100, 1000);
   Delete(4000, 4090);
-  Compact(4100);
+  WaitUntilCompacted();
   EXPECT_THAT(Files(".sst"), IsSupersetOf(old));
 }
 
@@ -340,7 +348,7 @@ TEST_F(RocksBackendTest, AFewDeletionsInOldTablesWaitWhileNewGarbageGoes) {
   options_.write_buffer_bytes = 4 << 20;
   Open();
   Put(0, 10'000, 2000);
-  Compact(10'000);
+  WaitUntilCompacted();
   const auto large_tables = [this] {
     Open();  // deletes the files that are out of use
     std::vector<std::filesystem::path> tables = Files(".sst");
@@ -352,26 +360,126 @@ TEST_F(RocksBackendTest, AFewDeletionsInOldTablesWaitWhileNewGarbageGoes) {
   };
   std::vector<std::filesystem::path> old = large_tables();
   ASSERT_GE(old.size(), 4u);
-  old.resize(3);  // the newest may still be in the first level
   const uint64_t before = backend_->SizeBytes();
-  const auto shrinks_to = [this](uint64_t bytes) {
-    absl::Notification never;
-    for (int i = 0; i < 6000 && backend_->SizeBytes() > bytes; ++i) {
-      never.WaitForNotificationWithTimeout(absl::Milliseconds(10));
-    }
-    return backend_->SizeBytes() <= bytes;
-  };
   Put(20'000, 21'000, 2000);
   ASSERT_TRUE(backend_->Flush().ok());
   Delete(0, 10'000, 50);
   Delete(20'000, 21'000);
-  backend_->CompactHint(Key(21'000), UINT64_MAX);
-  EXPECT_TRUE(shrinks_to(before + 200'000));
+  backend_->CompactHint(2'400'000);
+  EXPECT_TRUE(Eventually([&] { return backend_->SizeBytes() <= before + 200'000; }));
   EXPECT_THAT(large_tables(), IsSupersetOf(old));
 
-  backend_->CompactHint(Key(21'000), before / 2);
-  EXPECT_TRUE(shrinks_to(before - 200'000));
+  WaitUntilCompacted();
+  EXPECT_LE(backend_->SizeBytes(), before - 200'000);
   EXPECT_THAT(large_tables(), Not(Contains(old[0])));
+}
+
+TEST_F(RocksBackendTest, TheSizeInUseIsWhatADefragmentationLeaves) {
+  struct Shape {
+    size_t bytes;
+    size_t random_bytes;
+  };
+  struct Case {
+    Shape kept;
+    Shape deleted;
+  };
+  constexpr int kRecords = 2000;
+  options_ = {};
+  for (const auto& [kept, deleted] : {Case{{2000, 1000}, {2000, 1000}},
+                                      {{3000, 300}, {1000, 1000}},
+                                      {{500, 500}, {4000, 40}},
+                                      {{10'000, 2000}, {100, 100}},
+                                      {{2000, 2000}, {50'000, 5000}}}) {
+    backend_.reset();
+    std::filesystem::remove_all(Path());
+    Open();
+    for (int i = 0; i < kRecords; ++i) {
+      const Shape shape = i % 10 == 0 ? deleted : kept;
+      std::string value = Value(i, shape.random_bytes);
+      value.resize(shape.bytes);
+      const auto batch = backend_->NewBatch();
+      batch->Put(Bucket::kKey, Key(i), value);
+      ASSERT_TRUE(backend_->Write(*batch).ok());
+    }
+    WaitUntilCompacted();
+    const uint64_t files = backend_->SizeBytes();
+    Delete(0, kRecords, 20);
+    MeasuredSize();
+    Delete(10, kRecords, 20);
+    const double size = MeasuredSize();
+    EXPECT_GE(backend_->SizeBytes(), files) << "the garbage should still be there";
+    Open();
+    EXPECT_NEAR(MeasuredSize(), size, size / 100) << kept.bytes;
+    WaitUntilCompacted();
+    EXPECT_NEAR(static_cast<double>(backend_->SizeBytes()), size, size / 40) << kept.bytes;
+  }
+}
+
+// By themselves, the deleted records would take a fifth of what they take between the others.
+TEST_F(RocksBackendTest, VersionsOfOneValueCountAsTheGarbageThatTheyAre) {
+  options_ = {};
+  Open();
+  const auto batch = backend_->NewBatch();
+  for (int i = 0; i < 2000; ++i) {
+    batch->Put(Bucket::kKey, Key(i),
+               i % 5 == 0 ? Value(0, 3000) : Value(i, 1500) + std::string(1500, '.'));
+  }
+  ASSERT_TRUE(backend_->Write(*batch).ok());
+  WaitUntilCompacted();
+  Delete(0, 2000, 5);
+  EXPECT_NEAR(MeasuredSize(), 1600 * 1530, 100'000);
+}
+
+TEST_F(RocksBackendTest, DeletionsThatAnyFlushHasTakenAlongCountAsMeasured) {
+  Put(0, 300);
+  WaitUntilCompacted();
+  Delete(0, 1);
+  backend_->CompactHint(kValueBytes);  // too little for a flush of its own
+  EXPECT_EQ(backend_->UnmeasuredGarbageBytes(), kValueBytes);
+  Put(300, 301);
+  ASSERT_TRUE(backend_->Flush().ok());
+  EXPECT_TRUE(Eventually([&] { return backend_->UnmeasuredGarbageBytes() == 0; }));
+}
+
+TEST_F(RocksBackendTest, AViewKeepsOnlyItsOwnRecordsAndNoneOfThemCounts) {
+  Put(0, 500);
+  WaitUntilCompacted();
+  auto view = backend_->NewView();
+  Put(500, 1500);
+  ASSERT_TRUE(backend_->Flush().ok());
+  Delete(0, 1500);
+  EXPECT_LT(MeasuredSize(), 10 * kValueBytes);
+  EXPECT_TRUE(Eventually([&] { return backend_->SizeBytes() < 600 * kValueBytes; }));
+  EXPECT_EQ(*view->Get(Bucket::kKey, Key(499)), Value(499));
+  view.reset();
+  EXPECT_TRUE(Eventually([&] { return backend_->SizeBytes() < 10 * kValueBytes; }));
+}
+
+TEST_F(RocksBackendTest, GarbageOfAnEarlierRunGoesWithoutAHint) {
+  Put(0, 1000, 2000);
+  WaitUntilCompacted();
+  Delete(0, 900);
+  Open();
+  EXPECT_TRUE(Eventually([&] { return backend_->SizeBytes() < 400'000; }));
+}
+
+TEST_F(RocksBackendTest, ATableWithManyBlobFilesIsCleanedInParts) {
+  constexpr size_t kBytes = 1 << 20;
+  options_.write_buffer_bytes = 128 << 20;
+  Open();
+  const std::string value = Value(0, kBytes);
+  for (int i = 0; i < 80; ++i) {
+    const auto batch = backend_->NewBatch();
+    batch->Put(Bucket::kKey, Key(i), value);
+    ASSERT_TRUE(backend_->Write(*batch).ok());
+  }
+  WaitUntilCompacted();
+  const auto files = Files(".blob");
+  Delete(0, 1);
+  WaitUntilCompacted();
+  Open();
+  EXPECT_THAT(Files(".blob"), Not(Contains(files.front())));
+  EXPECT_THAT(Files(".blob"), IsSupersetOf(std::vector(files.begin() + 1, files.end())));
 }
 
 TEST_F(RocksBackendTest, TheManifestIsReplacedBeforeItGrowsLarge) {
@@ -412,7 +520,7 @@ TEST_F(RocksBackendTest, ScanTellsOfADamagedFile) {
   // Not large enough to be kept apart, and more than goes into one file.
   constexpr int kRecords = 20000;
   Put(0, kRecords, 4000);
-  Compact(kRecords);  // behind each other in a deeper level
+  WaitUntilCompacted();  // behind each other in a deeper level
   Open();
   auto files = Files(".sst");
   std::erase_if(files, [](const auto& file) { return std::filesystem::file_size(file) < 1 << 19; });
@@ -444,39 +552,6 @@ TEST_F(RocksBackendTest, LargeValuesAreCheckedByOurCrc32c) {
   EXPECT_GE(crc32c_bytes, kValueBytes);
 }
 #endif
-
-rocksdb::BlobMetaData File(uint64_t total, uint64_t garbage) {
-  rocksdb::BlobMetaData file;
-  file.total_blob_bytes = total;
-  file.garbage_blob_bytes = garbage;
-  return file;
-}
-
-size_t WithRoom(const std::vector<rocksdb::BlobMetaData>& files, uint64_t table_bytes) {
-  return BlobFilesToEmpty(files, table_bytes, /*must=*/false);
-}
-
-TEST(BlobFilesToEmptyTest, TakesAllGarbageIfItMust) {
-  const std::vector files = {File(100, 0), File(100, 30), File(100, 10), File(100, 0)};
-  EXPECT_EQ(WithRoom(files, 0), 0u);
-  EXPECT_EQ(BlobFilesToEmpty(files, 0, /*must=*/true), 3u);
-}
-
-TEST(BlobFilesToEmptyTest, GivesBackAtLeastWhatItWrites) {
-  EXPECT_EQ(WithRoom({}, 0), 0u);
-  EXPECT_EQ(WithRoom({File(100, 0), File(100, 40)}, 0), 0u);
-  EXPECT_EQ(WithRoom({File(100, 60), File(100, 0)}, 0), 1u);
-  EXPECT_EQ(WithRoom({File(100, 60), File(100, 0)}, 30), 0u);
-  // Old values that never change are copied once enough has gathered behind them.
-  EXPECT_EQ(WithRoom({File(100, 0), File(100, 90)}, 0), 0u);
-  EXPECT_EQ(WithRoom({File(100, 0), File(100, 90), File(100, 90)}, 0), 3u);
-}
-
-TEST(BlobFilesToEmptyTest, JoinsManySmallFiles) {
-  EXPECT_EQ(WithRoom(std::vector(2000, File(1 << 16, 0)), 0), 2000u);
-  EXPECT_EQ(WithRoom(std::vector(2000, File(256 << 20, 0)), 0), 0u);
-  EXPECT_EQ(WithRoom(std::vector(10, File(1 << 16, 0)), 0), 0u);
-}
 
 }  // namespace
 }  // namespace etcdd::mvcc

@@ -41,7 +41,7 @@ void WriteTable(rocksdb::DB& db, int key) {
 TEST(RocksOptionsTest, WritesAndFlushesDoNotWaitForALongCompaction) {
   const std::string path = absl::StrCat(::testing::TempDir(), "rocks-options-", getpid());
   const auto compaction = std::make_shared<LongCompaction>();
-  rocksdb::Options options(MakeDbOptions({}, compaction), MakeFamilyOptions({}).key);
+  rocksdb::Options options(MakeDbOptions({}, compaction), MakeFamilyOptions({}).other);
   options.create_if_missing = true;
   // Backend::HasRoom holds up writes at this number.
   options.level0_stop_writes_trigger = options.level0_slowdown_writes_trigger = kKeyLevel0FilesMax;

@@ -60,7 +60,7 @@ class BackendDisks {
     }
     std::unique_ptr<mvcc::View> NewView() const override { return disk_.NewView(); }
     absl::Status Flush() override { return disk_.Flush(); }
-    void CompactHint(std::string_view end, uint64_t goal) override { disk_.CompactHint(end, goal); }
+    void CompactHint(uint64_t deleted_bytes) override { disk_.CompactHint(deleted_bytes); }
     void WhenCompacted(Compacted done) override { disk_.WhenCompacted(std::move(done)); }
     uint64_t SizeBytes() const override { return disk_.SizeBytes(); }
     uint64_t SizeInUseBytes() const override { return disk_.SizeInUseBytes(); }

@@ -8,10 +8,13 @@
 #include "absl/strings/match.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "server/base/coding.h"
+#include "server/base/disk/files.h"
 #include "server/base/random.h"
 #include "server/config/backend_dir.h"
 #include "server/images/image_transfer.h"
+#include "server/images/receive_image.h"
 #include "server/start/bootstrap.h"
+#include "snap/db_file.h"
 #include "tests/server/images/backend_disks.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/temp_dir.h"
@@ -25,7 +28,6 @@ using mvcc::Backend;
 using mvcc::Bucket;
 
 constexpr char kDir[] = "/snap";
-constexpr char kImage[] = "000000000000000a.snap.db";
 
 void Fill(Backend& backend, uint64_t index, const std::string& value) {
   const auto batch = backend.NewBatch();
@@ -40,10 +42,11 @@ std::string ValueIn(const Backend& backend) {
   return backend.Get(Bucket::kKey, "key").value_or("");
 }
 
-// Sends the image of `from` to `files`, as the transport does.
-absl::Status Transfer(std::shared_ptr<const Backend> from, uint64_t index, snap::DbFiles& files) {
+// Sends the image of `from`, as the transport does.
+absl::Status Transfer(std::shared_ptr<const Backend> from, uint64_t index,
+                      const InstallOptions& to) {
   ETCDD_ASSIGN_OR_RETURN(const BackendImage image, ImageOf(std::move(from)));
-  ETCDD_ASSIGN_OR_RETURN(const auto sink, ReceiveImage(files, index));
+  const auto sink = ReceiveImage(to, index);
   while (true) {
     ETCDD_ASSIGN_OR_RETURN(const std::string piece, image.source->Next());
     if (piece.empty()) return sink->Commit();
@@ -75,7 +78,14 @@ class InstallImageTest : public ::testing::Test {
     EXPECT_TRUE(opened.ok()) << opened.status();
     return ShareBackend(fs_, kDir, path, std::move(*opened));
   }
-  void Receive() { ASSERT_EQ(Transfer(leader_, 10, files_), absl::OkStatus()); }
+  void Receive() { ASSERT_EQ(Transfer(leader_, 10, options_), absl::OkStatus()); }
+  // Stores the leader's image as releases up to 1.1.0 do.
+  void LeaveFile(uint64_t index) {
+    const BackendImage image = ImageOf(leader_).value();
+    std::string content;
+    for (std::string piece; !(piece = image.source->Next().value()).empty();) content += piece;
+    ASSERT_EQ(base::WriteWhole(fs_, files_.PathOf(index), content), absl::OkStatus());
+  }
   std::vector<std::string> Names() { return *fs_.List(kDir); }
   // Of all that begins like a backend.
   std::vector<std::string> Dirs() {
@@ -121,7 +131,6 @@ TEST_F(InstallImageTest, TheOldDirectoryGoesWithItsLastReader) {
 TEST_F(InstallImageTest, RepeatedItFindsItsWorkDone) {
   Receive();
   (*InstallImage(options_, 10)).reset();
-  ASSERT_TRUE(files_.RemoveUpTo(10).ok());
   auto again = InstallImage(options_, 10);
   ASSERT_TRUE(again.ok()) << again.status();
   EXPECT_EQ(ValueIn(**again), "theirs");
@@ -135,47 +144,81 @@ TEST_F(InstallImageTest, NoImageIsNotFound) {
 TEST_F(InstallImageTest, OneBehindTheBackendIsRefused) {
   Receive();
   Fill(*leader_, 20, "later");
-  ASSERT_EQ(Transfer(leader_, 20, files_), absl::OkStatus());
+  ASSERT_EQ(Transfer(leader_, 20, options_), absl::OkStatus());
   ASSERT_TRUE(InstallImage(options_, 20).ok());
   EXPECT_TRUE(absl::IsFailedPrecondition(InstallImage(options_, 10).status()));
 }
 
-TEST_F(InstallImageTest, AnImageOfAnotherIndexIsRefusedOnArrivalAndOnInstallation) {
-  EXPECT_TRUE(absl::IsDataLoss(Transfer(leader_, 11, files_)));
-  EXPECT_FALSE(fs_.Exists(files_.PathOf(11)));
-  Receive();
-  ASSERT_EQ(fs_.Rename(files_.PathOf(10), files_.PathOf(11)), absl::OkStatus());
-  const absl::Status status = InstallImage(options_, 11).status();
-  EXPECT_EQ(status, absl::FailedPreconditionError(
-                        "database file (/snap/000000000000000b.snap.db index 10) does not match "
-                        "with snapshot (index 11)"));
-  EXPECT_THAT(Dirs(), ElementsAre("etcdd.db"));
-}
-
-TEST_F(InstallImageTest, ADamagedImageIsRefusedAndLeavesNothing) {
-  Receive();
-  fs_.Corrupt(files_.PathOf(10), 50, 1);
-  EXPECT_TRUE(absl::IsDataLoss(InstallImage(options_, 10).status()));
-  EXPECT_THAT(Dirs(), ElementsAre("etcdd.db"));
+TEST_F(InstallImageTest, AnImageOfAnotherIndexIsRefused) {
+  EXPECT_TRUE(absl::IsDataLoss(Transfer(leader_, 11, options_)));
+  EXPECT_THAT(Names(), ElementsAre("etcdd.db"));
   EXPECT_EQ(disks_.opened(), 1);
 }
 
 TEST_F(InstallImageTest, FailuresOfTheBackendLeaveNothing) {
-  Receive();
   disks_.FailNextWrite();
-  EXPECT_FALSE(InstallImage(options_, 10).ok());
-  EXPECT_THAT(Dirs(), ElementsAre("etcdd.db"));
+  EXPECT_FALSE(Transfer(leader_, 10, options_).ok());
   disks_.FailNextFlush();
-  EXPECT_FALSE(InstallImage(options_, 10).ok());
-  EXPECT_THAT(Dirs(), ElementsAre("etcdd.db"));
-  EXPECT_TRUE(InstallImage(options_, 10).ok());
+  EXPECT_FALSE(Transfer(leader_, 10, options_).ok());
+  EXPECT_THAT(Names(), ElementsAre("etcdd.db"));
 }
 
 TEST_F(InstallImageTest, ItCanBeGivenUp) {
-  Receive();
   options_.cancelled = [] { return true; };
-  EXPECT_TRUE(absl::IsCancelled(InstallImage(options_, 10).status()));
-  EXPECT_THAT(Dirs(), ElementsAre("etcdd.db"));
+  EXPECT_TRUE(absl::IsCancelled(Transfer(leader_, 10, options_)));
+  EXPECT_THAT(Names(), ElementsAre("etcdd.db"));
+}
+
+TEST_F(InstallImageTest, ATransferEndsBeforeTheDiskIsFull) {
+  options_.free_bytes = [](const std::string&) { return 1 << 20; };
+  Fill(*leader_, 10, std::string(2 << 20, 'v'));
+  EXPECT_TRUE(absl::IsResourceExhausted(Transfer(leader_, 10, options_)));
+  EXPECT_THAT(Names(), ElementsAre("etcdd.db"));
+  Fill(*leader_, 10, "small");
+  Receive();
+}
+
+TEST_F(InstallImageTest, AnIgnoredRepetitionLeavesTheAcceptedImage) {
+  Receive();
+  Receive();
+  ASSERT_EQ(RemoveReceivedBackend(fs_, kDir, 10), absl::OkStatus());
+  EXPECT_EQ(Dirs().size(), 2u);
+  EXPECT_EQ(ValueIn(*InstallImage(options_, 10).value()), "theirs");
+}
+
+TEST_F(InstallImageTest, AnInstallRemovesOlderImagesAndKeepsNewerOnes) {
+  for (const uint64_t index : {5, 6, 6, 7}) {
+    Fill(*leader_, index, "theirs");
+    ASSERT_EQ(Transfer(leader_, index, options_), absl::OkStatus());
+  }
+  ASSERT_TRUE(InstallImage(options_, 6).ok());
+  EXPECT_THAT(Names(), ElementsAre("etcdd.db", "etcdd.db.0000000000000006",
+                                   "etcdd.db.tmp-0000000000000007.0.received"));
+}
+
+TEST_F(InstallImageTest, AReceivedBackendIsCompleteAfterAnyPowerLoss) {
+  old_.reset();
+  const auto random = base::NewSeededRandom(5);
+  int survivors = 0;
+  for (uint64_t round = 0; round < 400; ++round) {
+    fs_.PowerOffAfter(round % 20);
+    const bool committed = Transfer(leader_, 10, options_).ok();
+    const bool discards = round >= 200;
+    if (discards) RemoveReceivedBackend(fs_, kDir, 10).IgnoreError();
+    fs_.CrashAtRandom(*random);
+    disks_.Crash();
+    ASSERT_EQ(ValueIn(*Open()), "ours");
+    const auto path = UseReceivedBackend(fs_, kDir, 10);
+    ASSERT_TRUE(path.ok() || !committed || discards) << round;
+    if (path.ok()) {
+      ++survivors;
+      ASSERT_EQ(ValueIn(*disks_.Open(*path).value()), "theirs") << round;
+      ASSERT_EQ(fs_.RemoveTree(*path), absl::OkStatus());
+    }
+    ASSERT_THAT(Names(), ElementsAre("etcdd.db"));
+    fs_.SyncAll();
+  }
+  EXPECT_GT(survivors, 0);
 }
 
 TEST_F(InstallImageTest, ASourceHoldsItsBackend) {
@@ -195,14 +238,14 @@ TEST_F(InstallImageTest, ABackendWithoutAnIndexHasNoImage) {
 }
 
 TEST_F(InstallImageTest, ASinkThatIsDroppedLeavesNothing) {
-  auto sink = *ReceiveImage(files_, 10);
+  auto sink = ReceiveImage(options_, 10);
   ASSERT_EQ(sink->Append("etcdd"), absl::OkStatus());
   sink.reset();
   EXPECT_THAT(Names(), ElementsAre("etcdd.db"));
-  sink = *ReceiveImage(files_, 10);
+  sink = ReceiveImage(options_, 10);
   EXPECT_TRUE(absl::IsDataLoss(sink->Append("this is something else")));
   EXPECT_TRUE(absl::IsDataLoss(sink->Commit()));
-  sink = *ReceiveImage(files_, 10);
+  sink = ReceiveImage(options_, 10);
   ASSERT_EQ(sink->Append("etcdd"), absl::OkStatus());
   EXPECT_TRUE(absl::IsDataLoss(sink->Commit()));
   sink.reset();
@@ -227,7 +270,7 @@ TEST_F(InstallImageTest, PowerLossAfterAnyOperationIsHarmlessAndRepeatable) {
   const uint64_t before = fs_.changes();
   ASSERT_TRUE(InstallImage(options_, 10).ok());
   const uint64_t steps = fs_.changes() - before;
-  ASSERT_GE(steps, 5u);
+  ASSERT_GE(steps, 2u);
   const auto random = base::NewSeededRandom(5);
   int seen_old = 0;
   for (int round = 0; round < 40; ++round) {
@@ -235,6 +278,7 @@ TEST_F(InstallImageTest, PowerLossAfterAnyOperationIsHarmlessAndRepeatable) {
       SCOPED_TRACE(absl::StrCat("round ", round, " operations ", n));
       ASSERT_EQ(fs_.RemoveTree("/snap/etcdd.db.000000000000000a"), absl::OkStatus());
       Fill(*Open(), 3, "ours");
+      Receive();
       fs_.SyncAll();
       const bool done =
           InstallAndCrash(options_, fs_, disks_, n, round == 0 ? nullptr : random.get());
@@ -242,7 +286,7 @@ TEST_F(InstallImageTest, PowerLossAfterAnyOperationIsHarmlessAndRepeatable) {
       const bool is_old = ValueIn(*backend) == "ours" && *ReadConsistentIndex(*backend) == 3;
       const bool is_new = ValueIn(*backend) == "theirs" && *ReadConsistentIndex(*backend) == 10;
       ASSERT_TRUE(is_new || (is_old && !done)) << ValueIn(*backend);
-      ASSERT_EQ(Dirs().size(), 1u);
+      ASSERT_EQ(Dirs().size(), is_old ? 2u : 1u);
       seen_old += is_old ? 1 : 0;
       backend.reset();
       auto again = InstallImage(options_, 10);
@@ -263,7 +307,7 @@ TEST_F(InstallImageTest, RecoveryTakesABackendThatReachesTheSnapshot) {
 }
 
 TEST_F(InstallImageTest, RecoveryInstallsTheSnapshotsImage) {
-  Receive();
+  LeaveFile(10);
   auto recovered =
       RecoverSnapshotBackend(options_, 10, std::move(old_), "/snap/etcdd.db", true);
   ASSERT_TRUE(recovered.ok()) << recovered.status();
@@ -272,7 +316,7 @@ TEST_F(InstallImageTest, RecoveryInstallsTheSnapshotsImage) {
 }
 
 TEST_F(InstallImageTest, RecoveryWithoutTheImageSaysWhatIsWrong) {
-  Receive();
+  LeaveFile(10);
   const absl::Status behind =
       RecoverSnapshotBackend(options_, 11, old_, "/snap/etcdd.db", true).status();
   EXPECT_TRUE(absl::IsFailedPrecondition(behind));
@@ -288,8 +332,7 @@ TEST_F(InstallImageTest, RecoveryWithoutTheImageSaysWhatIsWrong) {
 }
 
 TEST_F(InstallImageTest, RecoveryFromABadImageSaysSo) {
-  Receive();
-  ASSERT_EQ(fs_.Rename(files_.PathOf(10), files_.PathOf(12)), absl::OkStatus());
+  LeaveFile(12);
   const absl::Status status =
       RecoverSnapshotBackend(options_, 12, old_, "/snap/etcdd.db", true).status();
   EXPECT_THAT(std::string(status.message()),
@@ -298,6 +341,7 @@ TEST_F(InstallImageTest, RecoveryFromABadImageSaysSo) {
   fs_.Corrupt(files_.PathOf(12), 0, 1);
   EXPECT_TRUE(absl::IsDataLoss(
       RecoverSnapshotBackend(options_, 12, old_, "/snap/etcdd.db", true).status()));
+  EXPECT_THAT(Dirs(), ElementsAre("etcdd.db"));
 }
 
 TEST_F(InstallImageTest, StaleDirectoriesAreRemovedAndForeignNamesAreNot) {
@@ -333,7 +377,6 @@ TEST(InstallImageOnDisk, RocksToRocks) {
   options.clock = clock.get();
   options.snap_dir = dir.path();
   options.open_backend = [](const std::string& path) { return mvcc::OpenRocksBackend(path, {}); };
-  snap::DbFiles files(*fs, dir.path());
   {
     std::shared_ptr<Backend> leader = *mvcc::OpenRocksBackend(dir.Path("leader"), {});
     for (int i = 0; i < 3000; ++i) {
@@ -342,19 +385,19 @@ TEST(InstallImageOnDisk, RocksToRocks) {
       ASSERT_TRUE(leader->Write(*batch).ok());
     }
     Fill(*leader, 77, "theirs");
-    ASSERT_EQ(Transfer(leader, 77, files), absl::OkStatus());
+    ASSERT_EQ(Transfer(leader, 77, options), absl::OkStatus());
   }
   const std::string first = BackendDirPath(dir.path(), 0);
   auto old = ShareBackend(*fs, dir.path(), first, *mvcc::OpenRocksBackend(first, {}));
   Fill(*old, 3, "ours");
-  auto recovered = RecoverSnapshotBackend(options, 77, std::move(old), first, true);
+  auto recovered = InstallImage(options, 77);
+  old.reset();
   ASSERT_TRUE(recovered.ok()) << recovered.status();
   EXPECT_FALSE(fs->Exists(first));
   EXPECT_EQ((*recovered)->Get(Bucket::kKey, "k2999")->size(), 2000u);
   EXPECT_EQ(ValueIn(**recovered), "theirs");
   recovered->reset();
 
-  ASSERT_TRUE(files.RemoveUpTo(77).ok());
   ASSERT_EQ(RemoveStaleBackendDirs(*fs, dir.path()), absl::OkStatus());
   const auto current = CurrentBackendDir(*fs, dir.path());
   ASSERT_EQ(current->index, 77u);

@@ -78,6 +78,17 @@ class SnapshotProviderTest : public ::testing::Test {
     sender_.Send(std::move(message));
     clock_.RunReady();
   }
+  // Ends a transfer, and returns for how many whole seconds raft then asks in vain.
+  int PauseAfter(bool ok) {
+    sender_.OnSent(kOther, ok);
+    const size_t sent = transport_.sent.size();
+    int seconds = 0;
+    for (Send(); transport_.sent.size() == sent && seconds < 1000; Send()) {
+      clock_.AdvanceBy(absl::Seconds(1));
+      ++seconds;
+    }
+    return seconds;
+  }
   // The first piece of the newest image.
   std::string Begin() { return transport_.images.back()->Next().value_or(""); }
 
@@ -161,6 +172,21 @@ TEST_F(SnapshotProviderTest, EachMemberHasAHoldOfItsOwnUntilItsLastImageIsDone) 
   EXPECT_THAT(retention_.held, ElementsAre(Pair("image for 2", 61), Pair("image for 3", 101)));
   sender_.OnSent(kOther, false);
   EXPECT_THAT(retention_.held, ElementsAre(Pair("image for 3", 101)));
+}
+
+TEST_F(SnapshotProviderTest, ThePauseGrowsWithEachFailureUntilATransferSucceeds) {
+  const auto large = backend_->NewBatch();
+  large->Put(mvcc::Bucket::kMeta, "large", std::string(20 << 20, 'x'));
+  ASSERT_TRUE(backend_->Write(*large).ok());
+  Send();
+  for (const int seconds : {1, 4, 16, 30, 30}) EXPECT_EQ(PauseAfter(/*ok=*/false), seconds);
+  EXPECT_EQ(PauseAfter(/*ok=*/true), 0);
+  EXPECT_EQ(PauseAfter(/*ok=*/false), 1);
+}
+
+TEST_F(SnapshotProviderTest, ThePauseStaysShortForASmallDatabase) {
+  Send();
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(PauseAfter(/*ok=*/false), 1);
 }
 
 TEST_F(SnapshotProviderTest, OnlySoManyAreOnTheirWay) {

@@ -1,0 +1,87 @@
+#pragma once
+
+// Decides the next step of the database's cleanup, and how urgent the cleanup is (ADR 0030).
+// Everything here is a pure function. Private to this folder.
+//
+// The rule: a region is rewritten when the share of it that must be copied is below the ratio of
+// all garbage to live data. So little garbage goes only where that is cheap, and garbage as large
+// as the live data goes at any price.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace etcdd::mvcc {
+
+// A flush writes to level 0. Then records move to the last level, and deletions wait above it.
+inline constexpr int kRecordsLevel = 6;
+
+// A table file of the key bucket, together with its share of the blob files that it refers to.
+struct TableState {
+  int level = kRecordsLevel;
+  uint64_t oldest_file = 0;  // the lowest number of these files
+  uint64_t files = 1;
+  // The first key that is not a deletion. A table of the last level has its first key here.
+  std::optional<std::string> first_record = {};
+  std::string last_key = {};
+  std::vector<std::string> split_keys = {};  // where its references to another blob file begin
+  bool has_deletions = false;
+
+  uint64_t bytes = 0;
+  uint64_t merge_bytes = 0;  // what a compaction writes if it leaves the blob files alone
+  // These three parts of `bytes` do not overlap.
+  uint64_t garbage_bytes = 0;           // a rewrite frees them
+  uint64_t unmerged_garbage_bytes = 0;  // their deletions are still in level 0
+  uint64_t pinned_garbage_bytes = 0;    // a view still needs them
+
+  uint64_t live_bytes() const {
+    return bytes - garbage_bytes - unmerged_garbage_bytes - pinned_garbage_bytes;
+  }
+};
+
+struct CleanupState {
+  std::vector<TableState> tables = {};  // ascending by last key
+  uint64_t quota_bytes = 0;
+  uint64_t disk_bytes = 0;  // what the disk can spare for a step
+  // For a defragmentation: files up to this number must not keep any garbage.
+  uint64_t defragment_up_to = 0;
+};
+
+struct CleanupStep {
+  enum Kind {
+    kMergeRecords,    // moves the range from level 0 to the last level; other deletions stay above
+    kMergeDeletions,  // empties level 0, which holds only deletions
+    kSplit,           // divides a table whose blob files are too much for one rewrite
+    kRewrite,         // copies the live records of the range, and frees its garbage
+  };
+  Kind kind = kRewrite;
+  std::string first = {};
+  std::string last = {};               // inclusive
+  std::vector<std::string> cuts = {};  // ascending; a new table begins at each of these keys
+  uint64_t written_bytes = 0;
+};
+
+// How far the garbage is from its limit.
+struct GarbagePressure {
+  uint64_t limit_bytes = UINT64_MAX;
+  uint64_t used_bytes = 0;
+
+  // The share of its writes for which background work yields to the WAL, from 1 down to 0.
+  double PacedShare() const;
+  // As Backend::PutBytesPerSecondMax. Puts are slowed only when nothing is paced.
+  uint64_t PutBytesPerSecondMax() const;
+};
+
+struct CleanupPlan {
+  std::optional<CleanupStep> step;
+  bool awaits_disk_space = false;  // a step is due that does not fit on the disk
+  GarbagePressure pressure;        // none without a step: slower puts would not help
+};
+
+CleanupPlan PlanCleanup(const CleanupState& state);
+
+// The next step toward an empty level 0, whether it is due or not.
+std::optional<CleanupStep> MergeStep(const CleanupState& state);
+
+}  // namespace etcdd::mvcc

@@ -78,7 +78,8 @@ void LogRaised(const Alarm& alarm, const Quota& quota) {
              {"remedy",
               "delete keys, then run `etcdctl compact REVISION` and `etcdctl defrag --cluster`; or "
               "raise --quota-backend-bytes; or add memory, if that member logs that it has none "
-              "for new keys. If the alarm stays after that, run `etcdctl alarm disarm`"}});
+              "for new keys. If the alarm stays after that, run `etcdctl alarm disarm`. If that "
+              "member logs that its disk is full, free disk space"}});
 }
 
 }  // namespace

@@ -13,8 +13,8 @@ constexpr uint64_t kEmptyDatabaseBytes = 16 << 10;
 constexpr uint64_t kBytesPerRevision = 16 + 17 + 3;
 constexpr uint64_t kBytesPerLease = 16 + 8 + 4;
 
-uint64_t WithoutIndex(uint64_t bytes, const mvcc::Backend& backend) {
-  return bytes - std::min(bytes, backend.IndexBytes());
+uint64_t UncompressedBytes(const StoredData& data) {
+  return kEmptyDatabaseBytes + data.pair_bytes + data.revisions * kBytesPerRevision;
 }
 
 int64_t CostOfPut(const etcdserverpb::RequestOp& op) {
@@ -42,23 +42,32 @@ int64_t OuterTxnCost(const etcdserverpb::TxnRequest& txn) {
   return std::max(OuterCost(txn.success()), OuterCost(txn.failure()));
 }
 
-uint64_t DataBytes(uint64_t pair_bytes, uint64_t revisions, uint64_t leases) {
-  return kEmptyDatabaseBytes + pair_bytes + revisions * kBytesPerRevision + leases * kBytesPerLease;
-}
-
 bool Quota::Available(int64_t cost) const {
-  // The backend's size is an upper bound that needs no lock.
-  return cost == 0 || static_cast<int64_t>(backend_->SizeBytes()) + cost < limit_bytes_ ||
-         std::cmp_less(cost, free_bytes());
+  if (cost == 0 || limit_bytes_ < 0) return true;
+  // The exact size needs the store's lock. The files are a cheap upper bound.
+  if (std::cmp_less(backend_->SizeBytes(), limit_bytes_ - cost)) return true;
+  // In this order, a measurement between the two calls cannot cause a refusal.
+  const uint64_t unmeasured = backend_->UnmeasuredGarbageBytes();
+  const uint64_t stored = backend_->SizeInUseBytes();
+  return UsedWith(stored - std::min(stored, unmeasured)) + cost < limit_bytes_;
 }
 
 int64_t Quota::used_bytes() const {
-  const uint64_t stored = WithoutIndex(backend_->SizeInUseBytes(), *backend_);
-  return static_cast<int64_t>(data_bytes_ ? std::min(stored, data_bytes_()) : stored);
+  const uint64_t unmeasured = backend_->UnmeasuredGarbageBytes();
+  auto stored = static_cast<double>(backend_->SizeInUseBytes());
+  // Until it is measured, new garbage counts as if it compressed as well as the live data.
+  if (data_ && unmeasured > 0 && unmeasured < UINT64_MAX) {
+    const auto live = static_cast<double>(UncompressedBytes(data_()));
+    stored *= live / (live + static_cast<double>(unmeasured));
+  }
+  return UsedWith(static_cast<uint64_t>(stored));
 }
 
-int64_t Quota::allocated_bytes() const {
-  return static_cast<int64_t>(WithoutIndex(backend_->SizeBytes(), *backend_));
+int64_t Quota::UsedWith(uint64_t stored_bytes) const {
+  if (!data_) return static_cast<int64_t>(stored_bytes);
+  const StoredData data = data_();
+  return static_cast<int64_t>(std::min(stored_bytes, UncompressedBytes(data)) +
+                              data.leases * kBytesPerLease);
 }
 
 }  // namespace etcdd::apply

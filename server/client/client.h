@@ -99,6 +99,15 @@ class Client {
   absl::Status Stream(std::unique_ptr<grpc::ClientReaderWriter<Request, Response>> (Stub::*method)(
                           grpc::ClientContext*),
                       const Request& request, absl::Duration timeout, Take take) {
+    return Converse(method, request, timeout,
+                    [&](Response& response, const auto& /*send*/) { return take(response); });
+  }
+
+  // As Stream, but `take(Response&, send)` may call `send(const Request&)` for further messages.
+  template <typename Stub, typename Request, typename Response, typename Take>
+  absl::Status Converse(std::unique_ptr<grpc::ClientReaderWriter<Request, Response>> (
+                            Stub::*method)(grpc::ClientContext*),
+                        const Request& request, absl::Duration timeout, Take take) {
     bool answered = false;
     const auto run = [&](const Channel& channel, grpc::ClientContext* context) {
       Stub stub(channel.grpc());
@@ -108,7 +117,7 @@ class Client {
       bool wanted = true;
       while (wanted && stream->Read(&response)) {
         answered = true;
-        wanted = take(response);
+        wanted = take(response, [&stream](const Request& next) { stream->Write(next); });
       }
       if (wanted) return stream->Finish();
       context->TryCancel();

@@ -35,6 +35,14 @@ void Read(const Parts& parts, std::shared_ptr<const etcdserverpb::RangeRequest> 
   });
 }
 
+// All writes to queues wait as one client, so they keep their order. If a Lock passed the Unlock or
+// the withdrawal of a request that has given up, it would lose its key after it was granted.
+auth::AuthInfo WithCommonShare(auth::AuthInfo who) {
+  who.client = 0;
+  who.connection = 0;
+  return who;
+}
+
 }  // namespace
 
 absl::Status AsUnknown(const absl::Status& status) {
@@ -57,7 +65,7 @@ void EnsureLease(const Parts& parts, int64_t lease, const auth::AuthInfo& who, L
 void RunTxn(const Parts& parts, const auth::AuthInfo& who, const etcdserverpb::TxnRequest& request,
             TxnDone done) {
   parts.writes->Txn(request, request.SerializeAsString(),
-                    Decoded<etcdserverpb::TxnResponse>(std::move(done)), who);
+                    Decoded<etcdserverpb::TxnResponse>(std::move(done)), WithCommonShare(who));
 }
 
 void ReadRange(const Parts& parts, etcdserverpb::RangeRequest request, RangeDone done) {
@@ -90,7 +98,8 @@ void DeleteKey(const Parts& parts, const auth::AuthInfo& who, std::string_view k
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(std::string(key));
   parts.writes->DeleteRange(request.SerializeAsString(),
-                            Decoded<etcdserverpb::DeleteRangeResponse>(std::move(done)), who);
+                            Decoded<etcdserverpb::DeleteRangeResponse>(std::move(done)),
+                            WithCommonShare(who));
 }
 
 }  // namespace etcdd::concurrency

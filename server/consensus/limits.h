@@ -29,6 +29,8 @@ struct LogLimits {
   // The places of entries in the files are remembered once for so many bytes; reading one entry
   // means reading up to so many before it.
   uint64_t piece_bytes = 256 << 10;
+  // A member may always have so much of its clients' writes in flight (write_window.h).
+  uint64_t window_bytes_min = 64 << 10;
 };
 
 // Limits with which the entries in memory, with those on their way in and out, take about

@@ -31,6 +31,7 @@ class ProposalQueue {
   enum class Loss {
     kNotLeader,  // it needed this member as the leader, and has no effect
     kUnknown,    // its leader is gone, and an image hides whether it was committed
+    kUnwanted,   // its client gave up before it was sent, and it has no effect
   };
   class Owner {
    public:

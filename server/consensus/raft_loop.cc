@@ -6,6 +6,7 @@
 #include "server/base/check.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
+#include "server/consensus/throttle.h"
 
 namespace etcdd::consensus {
 
@@ -33,7 +34,16 @@ RaftLoop::RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::R
       writer_(parts_.writer, std::move(wal), storage_.get(),
               [this](WalJob& job) { FinishWalJob(job); }),
       proposals_(node_.get(), parts_.application, parts_.clock,
-                 {options.request_timeout, storage_->limits().inflight_bytes}) {
+                 {options.request_timeout, storage_->limits().inflight_bytes}),
+      throttle_(std::make_unique<Throttle>(
+          Throttle::Parts{node_.get(), parts_.clock, &proposals_, parts_.application,
+                          [this](raft::Message message) {
+                            if (!stopped_) StepLocal(std::move(message));
+                          },
+                          parts_.has_puts},
+          Throttle::Options{options.tick_interval, options.request_timeout,
+                            storage_->limits().unsaved_bytes,
+                            storage_->limits().window_bytes_min})) {
   storage_->ReadInBackground(parts_.reader, parts_.strand, [this] { OnEntriesRead(); });
 }
 
@@ -50,8 +60,8 @@ void RaftLoop::Stop() {
   parts_.strand->Cancel(tick_timer_);
 }
 
-void RaftLoop::Propose(uint64_t id, base::Bytes data) {
-  proposals_.Add(id, std::move(data), /*as_leader=*/false);
+void RaftLoop::Propose(uint64_t id, base::Bytes data, std::optional<WriterId> writer) {
+  throttle_->Propose(id, std::move(data), writer);
   ScheduleDrive();
 }
 
@@ -65,7 +75,13 @@ void RaftLoop::ProposeConfChange(const raft::ConfChange& change) {
   ScheduleDrive();
 }
 
-void RaftLoop::OnApplied(uint64_t term) {
+void RaftLoop::LimitPuts(uint64_t bytes_per_second, uint64_t allowed_bytes) {
+  throttle_->SetLimits(bytes_per_second, allowed_bytes);
+  if (throttle_->next_bytes() > 0) ScheduleDrive();
+}
+
+void RaftLoop::OnApplied(uint64_t term, uint64_t others_bytes) {
+  throttle_->OnApplied(others_bytes);
   proposals_.OnApplied(term);
   ScheduleDrive();
 }
@@ -82,11 +98,7 @@ void RaftLoop::Step(raft::Message message) {
       message.commit > message.entries.back().index) {
     backlog_end_ = message.commit;
   }
-  if (message.type == raft::MessageType::kProp) {
-    proposals_.AddForwarded(std::move(message));
-  } else {
-    StepLocal(std::move(message));
-  }
+  throttle_->Step(std::move(message));
   ScheduleDrive();
 }
 
@@ -155,12 +167,14 @@ void RaftLoop::ScheduleDrive() {
 void RaftLoop::Drive() {
   if (stopped_) return;
   driving_ = true;
+  throttle_->Flush();
   proposals_.Flush();
   do {
     while (!stopped_ && node_->HasReady()) HandleReady();
     if (withheld_last_ >= storage_->FirstIndex()) DropEntries();
     StartWalJob();
     CampaignIfAlone();
+    if (!stopped_) throttle_->Flush();
   } while (!stopped_ && (proposals_.Flush() || node_->HasReady()));
   driving_ = false;
 }
@@ -428,7 +442,7 @@ void RaftLoop::SetLogLimits(const LogLimits& limits) {
 
 uint64_t RaftLoop::MemoryBytes() const {
   uint64_t bytes = storage_->memory_bytes() + node_->UnstableBytes();
-  bytes += proposals_.MemoryBytes();
+  bytes += proposals_.MemoryBytes() + throttle_->MemoryBytes();
   for (const raft::Message& apply : waiting_applies_) {
     for (const raft::Entry& entry : apply.entries) {
       if (entry.index < storage_->memory_first()) bytes += entry.data.size();
@@ -472,6 +486,7 @@ void RaftLoop::Tick() {
   }
   node_->Tick();
   proposals_.OnTick();
+  throttle_->OnTick();
   // A disk can fill up long before the next mark.
   if (DiskFreeBytes() < free_bytes_at_limit_ / 2) LimitKeptEntries();
   // Due times are kept on the grid, but a late tick is not made up for by a burst.

@@ -18,6 +18,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -37,9 +38,12 @@
 #include "server/consensus/proposal_queue.h"
 #include "server/consensus/transport.h"
 #include "server/consensus/wal_writer.h"
+#include "server/consensus/writer_id.h"
 #include "wal/wal.h"
 
 namespace etcdd::consensus {
+
+class Throttle;
 
 // Held entries (HoldEntries) are given up when they take so much of the disk, or more than is left
 // free of it: the log and the backend have to go on.
@@ -98,6 +102,8 @@ class RaftLoop final : public LogRetention {
     std::function<uint64_t()> disk_free_bytes = nullptr;
     // So much log stays in the files for other members, even beyond `catch_up_entries`.
     std::function<uint64_t()> kept_bytes = [] { return uint64_t{0}; };
+    // Whether the disk's limits apply to an entry.
+    std::function<bool(std::string_view entry)> has_puts;
   };
   RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::RawNode> node,
            std::unique_ptr<LogStorage> storage, std::unique_ptr<wal::Wal> wal);
@@ -114,15 +120,20 @@ class RaftLoop final : public LogRetention {
   // owner joins it before this object goes. Afterwards no Application method is called.
   void Stop();
 
-  // Queues entry data (proposal_queue.h). `id` is what IsAwaited is asked with.
-  void Propose(uint64_t id, base::Bytes data);
+  // Queues entry data (proposal_queue.h). `id` is what IsAwaited is asked with. With a `writer`,
+  // it waits for that client's share (throttle.h).
+  void Propose(uint64_t id, base::Bytes data, std::optional<WriterId> writer);
   // The same for the present leadership of this node alone: what only a leader may ask for must not
   // be passed on to the next one.
   void ProposeAsLeader(uint64_t id, base::Bytes data);
   // As Propose; the id is the change's.
   void ProposeConfChange(const raft::ConfChange& change);
+  // As Throttle::SetLimits.
+  void LimitPuts(uint64_t bytes_per_second, uint64_t allowed_bytes);
+  Throttle& throttle() { return *throttle_; }
   // The application has answered the proposals of all entries up to one of this term.
-  void OnApplied(uint64_t term);
+  // `others_bytes`: the clients' writes since the last call that came through other members.
+  void OnApplied(uint64_t term, uint64_t others_bytes);
   // The answer arrives as a ReadState with this context. Without a leader none does: ask again.
   void ReadIndex(base::Bytes context);
   void Step(raft::Message message);
@@ -228,6 +239,7 @@ class RaftLoop final : public LogRetention {
   WalWriter writer_;
 
   ProposalQueue proposals_;
+  const std::unique_ptr<Throttle> throttle_;
   Transport* transport_ = nullptr;
   raft::Ready ready_;
   std::deque<WalWriter::Mark> waiting_marks_;

@@ -48,6 +48,7 @@ etcdd_library(
     socket_address.h
     standby_thread.h
     threaded_stream.h
+    time_slice.h
     timer_queue.h
   DEPENDS
     Boost::headers

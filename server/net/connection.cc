@@ -93,7 +93,7 @@ void Connection::ReadInput() {
   if (stream_ == nullptr) return;
   paused_ = session_ != nullptr && (!session_->wants_input() ||
                                     !shared_->input_throttle.MayRead(session_->requests(), this));
-  if (paused_ || (shaking_hands_ && !MayShakeHands())) return;
+  if (paused_) return;
   std::string_view bytes;
   const IoResult result =
       stream_->ReadView(shared_->receive_buffer.data(), kReceiveBufferBytes, &bytes);
@@ -116,20 +116,6 @@ void Connection::ReadInput() {
   if (!shaking_hands_ && memory_.is_newcomer()) owner_->OnNewcomerHeard(this);
   if (!lingering_) Process(bytes);
   shared_->input_throttle.OnRead(this);
-}
-
-bool Connection::MayShakeHands() {
-  if (lingering_) return true;
-  if (shared_->handshake_turn != loop().now()) {
-    shared_->handshake_turn = loop().now();
-    shared_->handshake_steps = 0;
-  }
-  if (shared_->handshake_steps >= kTlsHandshakeStepsPerTurnMax) {
-    loop().NextTurn(&read_hook_);
-    return false;
-  }
-  ++shared_->handshake_steps;
-  return true;
 }
 
 void Connection::OnHandshakeDone() {

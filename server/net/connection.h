@@ -38,9 +38,6 @@ struct LoopShared {
   base::ClientMemory* const memory;
   ReceiveBuffer receive_buffer;
   OutputBuffer output;  // empty between flushes
-  // Steps of TLS handshakes taken in the turn that began at handshake_turn.
-  absl::Duration handshake_turn = -absl::InfiniteDuration();
-  int handshake_steps = 0;
   OutputPool outputs;
   PushQueue pushes;
   InputThrottle input_throttle;
@@ -107,8 +104,6 @@ class Connection final : private SessionHost,
   void OnReady(uint32_t events) override;
 
   void ReadInput();
-  // Whether this turn has time for another step of a handshake; otherwise the next one will.
-  bool MayShakeHands();
   // The handshake is over: from here on the connection is like any other.
   void OnHandshakeDone();
   // Counts what the connection itself takes.

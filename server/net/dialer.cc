@@ -247,6 +247,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
   void Tell(Result result) {
     timer_.Cancel();
     looking_up_ = nullptr;
+    lifetime_.End();  // on a stalled loop, the timeout comes before the posted first step
     Done done = std::exchange(done_, nullptr);
     done(std::move(result));  // may destroy this
   }

@@ -8,9 +8,11 @@
 #include <cerrno>
 #include <cstring>
 #include <limits>
+#include <optional>
 
 #include "server/base/check.h"
 #include "server/net/standby_thread.h"
+#include "server/net/time_slice.h"
 
 namespace etcdd::net {
 namespace {
@@ -20,6 +22,9 @@ constexpr int kEventsPerWait = 256;
 constexpr int kTaskRoundsMax = 64;
 // Long work posts its next step as a task. So further rounds also end this long after the first.
 constexpr absl::Duration kTaskRoundsTimeMax = absl::Microseconds(500);
+// Time for the due timers of a turn. Connections continue a backlog of requests from a timer, so
+// all backlogs share it. On a busy loop they get as long as the turn has taken before them.
+constexpr absl::Duration kTimersTimeMin = absl::Milliseconds(1);
 // A lone write takes two: the sync of its entry, and the record of its commit.
 constexpr int kBlockingTasksPerTurn = 2;
 
@@ -199,7 +204,9 @@ void EventLoop::DispatchReady(int wait_ms) {
 }
 
 void EventLoop::FireTimers() {
-  timers_.Fire(now_);
+  if (timers_.next() <= now_) {
+    timers_.Fire(now_, TimeSlice(*clock_, std::max(kTimersTimeMin, clock_->Monotonic() - now_)));
+  }
   if (!delayed_pending_.load(std::memory_order_acquire)) return;
   for (;;) {
     base::Task task;
@@ -216,12 +223,11 @@ void EventLoop::FireTimers() {
 }
 
 void EventLoop::RunTaskRounds() {
-  absl::Duration until = absl::InfiniteDuration();
+  std::optional<TimeSlice> slice;
   for (int round = 0; round < kTaskRoundsMax && RunTasks(); ++round) {
     if (tasks_.empty()) continue;  // most turns need no clock
-    const absl::Duration now = clock_->Monotonic();
-    until = std::min(until, now + kTaskRoundsTimeMax);
-    if (now >= until) return;
+    if (!slice) slice.emplace(*clock_, kTaskRoundsTimeMax);
+    if (slice->IsOver()) return;
   }
 }
 

@@ -6,7 +6,7 @@
 //
 // The loop works in turns:
 //   1. wait for readiness (not at all while work is left), handlers of all ready descriptors run
-//   2. due timers, then posted tasks, until there are none or half a millisecond is over
+//   2. due timers, then posted tasks, each until there are none or their time slice is over
 //   3. hooks deferred to the end of the turn run once each: connections write their output here, so
 //      all replies of a turn leave in one write per connection
 //   4. hooks that asked to be last, in the same way; then those that hand work to other threads

@@ -39,6 +39,10 @@ absl::Status FrontDoor::Listen(std::string_view url, const ListenOptions& option
     return absl::InvalidArgumentError("cannot listen on TLS for " + std::string(url) +
                                       ": KeyFile and CertFile are not presented");
   }
+  if (parsed.tls && handshake_threads_ == nullptr) {
+    const bool one = options_.io_threads == nullptr || options_.for_peers;
+    handshake_threads_ = std::make_unique<HandshakeThreads>(one ? 1 : options_.io_threads->count());
+  }
   for (const auto& port : ports_) {
     const ListenUrl& other = port->listener->url();
     if (parsed.unix_socket || other.unix_socket || parsed.port == 0 || parsed.port != other.port ||
@@ -53,9 +57,6 @@ absl::Status FrontDoor::Listen(std::string_view url, const ListenOptions& option
     port->plain_too = true;
     return absl::OkStatus();
   }
-  // Names of callers are looked up on the loop.
-  ETCDD_CHECK(options_.io_threads == nullptr || options_.for_peers || !parsed.tls ||
-              !options.tls->config().check_client_address);
   auto port = std::make_unique<Port>();
   port->tls = parsed.tls ? options.tls : nullptr;
   port->http1 = options_.http1;
@@ -149,10 +150,11 @@ void FrontDoor::OnAccepted(Listener* listener, int fd, std::string peer) {
   for (const auto& port : ports_) {
     if (port->listener.get() != listener) continue;
     Connection::Owner* const owner = this;
+    HandshakeThreads* const threads = handshake_threads_.get();
     std::unique_ptr<ByteStream> stream =
         port->tls == nullptr ? NewSocketStream(fd)
-        : port->plain_too    ? NewEitherStream(fd, port->tls, peer, loop_->now())
-                             : NewTlsServerStream(fd, port->tls, peer, loop_->now());
+        : port->plain_too    ? NewEitherStream(fd, port->tls, peer, loop_->now(), threads)
+                             : NewTlsServerStream(fd, port->tls, peer, loop_->now(), threads);
     stream = NewThreadedStream(streams_, std::move(stream));
     const bool shakes_hands = !stream->ready();
     auto connection = std::make_unique<Connection>(&shared_, &port->services, owner,

@@ -33,6 +33,7 @@
 #include "server/net/limits.h"
 #include "server/net/listener.h"
 #include "server/net/threaded_stream.h"
+#include "server/net/tls/handshake_threads.h"
 #include "server/net/tls/tls_context.h"
 
 namespace etcdd::net {
@@ -121,6 +122,8 @@ class FrontDoor final : private Listener::Owner, private Connection::Owner, priv
   const FrontDoorOptions options_;
   LoopShared shared_;
   const StreamGroup streams_;
+  // Null without TLS. Each door has its own, so peers and probes never queue behind clients.
+  std::unique_ptr<HandshakeThreads> handshake_threads_;
   bool holding_ = false;
   // Ports stay (connections point to their services); Drain drops only the listeners.
   std::vector<std::unique_ptr<Port>> ports_;

@@ -100,6 +100,7 @@ class IoThreads final : private TurnHook {
   void AwaitClosed();
 
   EventLoop& home() const { return *home_; }
+  int count() const { return static_cast<int>(threads_.size()); }
   // How often a stream was lent, and how many are now.
   uint64_t loans() const { return loans_; }
   size_t lent() const;

@@ -37,8 +37,8 @@ inline constexpr size_t kThreadedUnreadTotalBytesMax = 4 << 20;
 inline constexpr size_t kThreadedShortPieceBytes = 4 << 10;
 // The kernel lowers it to net.core.somaxconn.
 inline constexpr int kListenBacklog = 65535;
-// Connections accepted per readiness event before others get their turn.
-inline constexpr int kAcceptsPerTurnMax = 64;
+// Time for the accepts of one listener before others get their turn.
+inline constexpr absl::Duration kAcceptTimeMax = absl::Milliseconds(1);
 // Pause of a listener after accept has failed, as it does without a free file descriptor.
 inline constexpr absl::Duration kAcceptPause = absl::Milliseconds(100);
 // TCP's own probes of a silent client; the kernel gives up after nine of them.
@@ -52,9 +52,6 @@ inline constexpr size_t kConnectionsMaxDefault = 100'000;
 inline constexpr absl::Duration kPrefaceWaitMax = absl::Seconds(20);
 // Time a TLS handshake may take, from accept to finish.
 inline constexpr absl::Duration kTlsHandshakeMax = absl::Seconds(10);
-// Steps of handshakes per turn of a loop before other connections get theirs: one costs up to a
-// millisecond (an RSA signature), a request some microseconds.
-inline constexpr int kTlsHandshakeStepsPerTurnMax = 8;
 // Certificates tried as signers for one handshake (as in Go): each costs a signature's check.
 inline constexpr int kSignersTriedMax = 100;
 // Plaintext that becomes records before they are handed to the kernel together. One Read takes no

@@ -18,6 +18,7 @@
 #include "server/base/status_macros.h"
 #include "server/net/limits.h"
 #include "server/net/socket_address.h"
+#include "server/net/time_slice.h"
 
 namespace etcdd::net {
 namespace {
@@ -201,7 +202,8 @@ void Listener::WarnOfPause(const std::string& error) {
 }
 
 void Listener::Accept() {
-  for (int i = 0; i < kAcceptsPerTurnMax; ++i) {
+  const TimeSlice slice(loop_->clock(), kAcceptTimeMax);
+  do {
     paused_ = !owner_->MayAccept();
     if (paused_) return;
     SocketAddress peer;
@@ -221,7 +223,7 @@ void Listener::Accept() {
     }
     peer.Unmap();
     owner_->OnAccepted(this, fd, peer.Text());
-  }
+  } while (!slice.IsOver());
   loop_->NextTurn(this);
 }
 

@@ -13,8 +13,6 @@ namespace {
 
 // Bounds the number of pieces that wait.
 constexpr size_t kPieceChargeMin = 256;
-// A signature takes about as long as so much output.
-constexpr size_t kHandshakeStepBytes = 1 << 20;
 
 }  // namespace
 
@@ -46,9 +44,8 @@ void OffloadedStream::Close() {
 }
 
 void OffloadedStream::Take(IoThread* thread) {
-  ETCDD_CHECK(thread_ == nullptr);
+  ETCDD_CHECK(thread_ == nullptr && stream_->ready());
   thread_ = thread;
-  told_ready_ = stream_->ready();
   // TLS may hold input that no event announces.
   readable_ = writable_ = true;
   WatchOn(&thread->loop, this);
@@ -107,24 +104,18 @@ void OffloadedStream::Queue() {
   const bool writes =
       writable_ && !write_failed_ && (accepted_bytes_ > 0 || stream_->holds_output());
   if (!writes && (!readable_ || ended_)) return;
-  const bool is_long = !told_ready_ || (writes && output_bytes_ > kShortReplyBytesMax);
+  const bool is_long = writes && output_bytes_ > kShortReplyBytesMax;
   queue_ = of_peer_ ? &thread_->peers : is_long ? &thread_->long_work : &thread_->short_work;
   queue_->Add(this);
 }
 
 size_t OffloadedStream::WritePushes() {
   queue_ = nullptr;
-  size_t bytes = told_ready_ ? 0 : kHandshakeStepBytes;
   Update update;
-  bytes += WriteSome(&update);
+  size_t bytes = WriteSome(&update);
   bytes += ReadSome(&update);
-  if (!told_ready_ && stream_->ready()) {
-    told_ready_ = readable_ = true;
-    update.ready = std::make_unique<Outcome>(
-        Outcome{stream_->encrypted(), std::string(stream_->peer_common_name())});
-  }
-  if (update.ready != nullptr || !update.input.view().empty() || update.end != IoResult::kOk ||
-      update.writable || update.write_failed) {
+  if (!update.input.view().empty() || update.end != IoResult::kOk || update.writable ||
+      update.write_failed) {
     Tell(std::move(update));
   }
   Queue();
@@ -148,7 +139,6 @@ size_t OffloadedStream::WriteSome(Update* update) {
     // The other side may have answered before it closed, so reading goes on.
     update->write_failed = write_failed_ = readable_ = true;
     update->error = stream_->error_text();
-    if (!stream_->ready() && !refused_) End(IoResult::kFailed, update);
     output_.clear();
     left = output_bytes_ = 0;
   }
@@ -165,8 +155,7 @@ size_t OffloadedStream::WriteSome(Update* update) {
 }
 
 size_t OffloadedStream::ReadSome(Update* update) {
-  // The owner hears of a failed handshake before it hears of the end.
-  if (!readable_ || ended_ || update->end != IoResult::kOk) return 0;
+  if (!readable_ || ended_) return 0;
   readable_ = false;
   const bool crowded = read_ahead_->load() > kThreadedUnreadTotalBytesMax;
   const size_t unread_max = crowded ? 1 : kThreadedUnreadBytesMax;
@@ -183,7 +172,7 @@ size_t OffloadedStream::ReadSome(Update* update) {
   readable_ = count == capacity || hung_up_ || stream_->has_pending();
   if (result != IoResult::kOk) {
     End(result, update);
-  } else if (stream_->ready()) {  // bytes behind a failed handshake are nobody's
+  } else {
     update->input = InputPiece({buffer, count});
     counts_.unread.fetch_add(ChargeOf(update->input));
     read_ahead_->fetch_add(ChargeOf(update->input));
@@ -194,8 +183,7 @@ size_t OffloadedStream::ReadSome(Update* update) {
 void OffloadedStream::End(IoResult result, Update* update) {
   update->end = result;
   update->error = stream_->error_text();
-  // After a refused handshake the client is given time to read why.
-  ended_ = stream_->ready() || result == IoResult::kClosed || std::exchange(refused_, true);
+  ended_ = true;
 }
 
 void OffloadedStream::Tell(Update update) {

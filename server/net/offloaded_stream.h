@@ -27,13 +27,7 @@ class OffloadedStream final : public std::enable_shared_from_this<OffloadedStrea
                               private IoHandler,
                               private PushQueue::Client {
  public:
-  // The result of the handshake.
-  struct Outcome {
-    bool encrypted = false;
-    std::string common_name;
-  };
   struct Update {
-    std::unique_ptr<Outcome> ready;
     InputPiece input;
     IoResult end = IoResult::kOk;  // otherwise the result of Read after `input`
     std::string error;
@@ -82,7 +76,8 @@ class OffloadedStream final : public std::enable_shared_from_this<OffloadedStrea
   void Disown() { owner_ = nullptr; }
 
   // --- commands, on the I/O thread
-  // Must be the first command, and the first one after each GiveBack.
+  // Must be the first command, and the first one after each GiveBack. Requires: the stream is
+  // ready.
   void Take(IoThread* thread);
   void Write(OutputBuffer output);
   void ShutdownWrite();
@@ -114,12 +109,10 @@ class OffloadedStream final : public std::enable_shared_from_this<OffloadedStrea
   std::list<OutputBuffer> output_;      // each step writes one buffer
   size_t output_bytes_ = 0;             // total size of output_
   size_t accepted_bytes_ = 0;           // the part of Counts::unwritten that has arrived here
-  bool told_ready_ = false;
   bool readable_ = false;
   bool writable_ = false;
   bool hung_up_ = false;
-  bool refused_ = false;  // the handshake has failed
-  bool ended_ = false;    // nothing more to read
+  bool ended_ = false;  // nothing more to read
   bool write_failed_ = false;
   bool shutdown_wanted_ = false;
 };

@@ -1,6 +1,9 @@
 #include "server/net/push_queue.h"
 
+#include <optional>
+
 #include "server/net/limits.h"
+#include "server/net/time_slice.h"
 
 namespace etcdd::net {
 namespace {
@@ -29,7 +32,7 @@ void PushQueue::Remove(Client* client) {
 }
 
 void PushQueue::OnTurn() {
-  absl::Duration until = absl::InfiniteDuration();  // a few need no clock
+  std::optional<TimeSlice> slice;  // a few need no clock
   int clients = 0;
   size_t bytes = 0;
   while (front_ != nullptr) {
@@ -39,9 +42,8 @@ void PushQueue::OnTurn() {
     if (++clients < kClientsPerLook && bytes < kBytesPerLook) continue;
     clients = 0;
     bytes = 0;
-    const absl::Duration now = loop_->clock().Monotonic();
-    if (until == absl::InfiniteDuration()) until = now + kPushesPerTurnMax;
-    if (now >= until && front_ != nullptr) return loop_->Last(this);
+    if (!slice) slice.emplace(loop_->clock(), kPushesPerTurnMax);
+    if (slice->IsOver() && front_ != nullptr) return loop_->Last(this);
   }
 }
 

@@ -22,7 +22,6 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
   ThreadedStream(const StreamGroup& group, std::unique_ptr<ByteStream> stream)
       : threads_(group.threads),
         memory_(group.memory),
-        of_peer_(group.peers),
         fd_(stream->fd()),
         offloaded_(std::make_shared<OffloadedStream>(std::move(stream), static_cast<Owner*>(this),
                                                      group.peers, group.read_ahead)),
@@ -41,8 +40,7 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
   void Watch(EventLoop* loop, IoHandler* handler) override {
     ETCDD_CHECK(loop == &threads_->home() && at_home());
     handler_ = handler;
-    if (of_peer_ || own().ready()) return offloaded_->WatchOn(loop, handler);
-    Lend();  // a signature takes a millisecond
+    offloaded_->WatchOn(loop, handler);
   }
   void Unwatch(EventLoop* loop, IoHandler* handler) override {
     handler_ = nullptr;
@@ -59,8 +57,7 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
       CountCall(*count);
       return IoResult::kOk;
     }
-    // A refused client may still say something until it goes.
-    if (end_ != IoResult::kOk) return ready_ ? end_ : std::exchange(end_, IoResult::kOk);
+    if (end_ != IoResult::kOk) return end_;
     if (!at_home()) return IoResult::kWouldBlock;
     unannounced_ = false;
     const IoResult result = own().Read(into, capacity, count);
@@ -118,22 +115,19 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
   size_t input_bytes() const override {
     return at_home() ? own().input_bytes() : counts().input_bytes.load();
   }
-  bool ready() const override { return ready_ || (at_home() && own().ready()); }
-  bool encrypted() const override { return at_home() ? own().encrypted() : outcome_.encrypted; }
+  bool ready() const override { return !at_home() || own().ready(); }
+  bool encrypted() const override { return at_home() ? own().encrypted() : encrypted_; }
   std::string_view peer_common_name() const override {
-    return at_home() ? own().peer_common_name() : outcome_.common_name;
+    return at_home() ? own().peer_common_name() : common_name_;
   }
   std::string error_text() const override {
     return at_home() && error_.empty() ? own().error_text() : error_;
   }
   void OnHandshakeProgress(absl::AnyInvocable<void()> callback) override {
-    if (of_peer_ && at_home()) own().OnHandshakeProgress(std::move(callback));
+    if (at_home()) own().OnHandshakeProgress(std::move(callback));
   }
   void AbandonHandshake(std::string_view reason) override {
-    if (at_home()) return own().AbandonHandshake(reason);
-    Order([text = std::string(reason)](OffloadedStream& offloaded) {
-      offloaded.stream().AbandonHandshake(text);
-    });
+    if (at_home()) own().AbandonHandshake(reason);
   }
 
  private:
@@ -148,13 +142,8 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
     // The owner waits for an event that only the home loop would bring.
     if (awaits_space_ || own().holds_output()) return;
     own().Unwatch(&threads_->home(), handler_);
-    if (!std::exchange(ready_, true)) {
-      outcome_ = {own().encrypted(), std::string(own().peer_common_name())};
-    }
-    Lend();
-  }
-
-  void Lend() {
+    encrypted_ = own().encrypted();
+    common_name_ = own().peer_common_name();
     thread_ = threads_->Lend();
     PostTake();
   }
@@ -209,7 +198,7 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
   }
 
   void AwaitQuiet() {
-    if (!ready_ || recalled_ || quiet_timer_.scheduled()) return;
+    if (recalled_ || quiet_timer_.scheduled()) return;
     EventLoop& home = threads_->home();
     quiet_timer_.Schedule(&home.timers(), home.now() + kLoanQuietTime);
   }
@@ -226,13 +215,9 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
     if (!update.input.view().empty()) input_.push_back(std::move(update.input));
     if (handler_ == nullptr) return;
     uint32_t events = update.writable || update.write_failed ? uint32_t{EPOLLOUT} : 0;
-    if (update.ready != nullptr) {
-      ready_ = true;
-      outcome_ = std::move(*update.ready);
-    }
     if (update.end != IoResult::kOk) {
       end_ = update.end;
-      if (ready_) events |= EPOLLRDHUP;
+      events |= EPOLLRDHUP;
     }
     if (!update.error.empty()) error_ = std::move(update.error);
     write_failed_ |= update.write_failed;
@@ -241,7 +226,7 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
     } else {
       AwaitQuiet();
     }
-    if (update.ready != nullptr || has_pending()) events |= EPOLLIN;
+    if (has_pending()) events |= EPOLLIN;
     if (events != 0) handler_->OnReady(events);  // may destroy this
   }
 
@@ -254,7 +239,6 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
 
   IoThreads* const threads_;
   const base::ClientMemory* const memory_;
-  const bool of_peer_;
   const int fd_;
   std::shared_ptr<OffloadedStream> offloaded_;  // orders and news on their way keep it as well
   IoHandler* handler_ = nullptr;
@@ -267,8 +251,8 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
   Timer quiet_timer_;
 
   // What is known of a stream that is lent. Its input and its end stay when it comes home.
-  bool ready_ = false;
-  OffloadedStream::Outcome outcome_;
+  bool encrypted_ = false;
+  std::string common_name_;
   std::list<InputPiece> input_;
   size_t taken_ = 0;  // of the first piece
   IoResult end_ = IoResult::kOk;

@@ -7,7 +7,7 @@
 // The stream is lent when it reads or writes in a busy turn (IoThreads::CountCall), and comes back
 // when it has not done so for kLoanQuietTime. Meanwhile bytes cross in bounded amounts. Output is
 // handed over, not copied, and Write says kOk when the thread has it: holds_output() tells whether
-// the kernel has.
+// the kernel has. A stream is not lent during its handshake.
 
 #include <memory>
 
@@ -21,8 +21,7 @@ namespace etcdd::net {
 // What the streams of one front door or dialer share.
 struct StreamGroup {
   IoThreads* threads = nullptr;  // outlive the streams; null: there are none
-  // Peers carry heartbeats, so they never queue behind clients. Their handshakes stay on the loop,
-  // which looks up the names of callers.
+  // Peers carry heartbeats, so they never queue behind clients.
   bool peers = false;
   // While replies are over their share here, streams take output in short pieces. May be null.
   const base::ClientMemory* memory = nullptr;

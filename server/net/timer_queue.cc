@@ -23,14 +23,15 @@ absl::Duration TimerQueue::next() const {
   return timers_.empty() ? absl::InfiniteDuration() : timers_.begin()->first;
 }
 
-void TimerQueue::Fire(absl::Duration now) {
-  // A callback that schedules itself again for a time already past waits for the next call, so a
-  // turn ends: at most as many fire as were there on entry.
+void TimerQueue::Fire(absl::Duration now, const TimeSlice& slice) {
+  // A callback may schedule itself again for a time already past. The count ends that even if the
+  // clock stands still.
   for (size_t budget = timers_.size(); budget > 0; --budget) {
     if (timers_.empty() || timers_.begin()->first > now) return;
     Timer* timer = timers_.begin()->second;
     timer->Cancel();
     timer->callback_();
+    if (slice.IsOver()) return;
   }
 }
 

@@ -9,6 +9,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/time/time.h"
+#include "server/net/time_slice.h"
 
 namespace etcdd::net {
 
@@ -41,7 +42,8 @@ class TimerQueue {
  public:
   ~TimerQueue();
   // Fires every timer with when <= now that was due on entry.
-  void Fire(absl::Duration now);
+  // Once `slice` is over, the rest stay due for the next call.
+  void Fire(absl::Duration now, const TimeSlice& slice);
   // Earliest scheduled time; InfiniteDuration when empty.
   absl::Duration next() const;
   size_t size() const { return timers_.size(); }

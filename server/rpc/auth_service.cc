@@ -1,6 +1,8 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "mvcc/bolt/format.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
 #include "server/base/status_macros.h"
@@ -43,7 +45,21 @@ void ChangeWithHash(const RequestTo<AuthParts>& request, AuthRequestKind kind, M
                              });
 }
 
+// A name is a key in snapshot files. With a longer one, no snapshot could be saved.
+absl::Status CheckNewName(std::string_view name) {
+  if (name.size() <= bolt::kKeyBytesMax) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("etcdserver: the name is too long for a snapshot file; use at most ",
+                   bolt::kKeyBytesMax, " bytes"));
+}
+
+void RoleAdd(const RequestTo<AuthParts>& request, const etcdserverpb::AuthRoleAddRequest& add) {
+  if (absl::Status fits = CheckNewName(add.name()); !fits.ok()) return request.Finish(fits);
+  Propose(request, AuthRequestKind::kRoleAdd, request.body());
+}
+
 void UserAdd(const RequestTo<AuthParts>& request, etcdserverpb::AuthUserAddRequest& add) {
+  if (absl::Status fits = CheckNewName(add.name()); !fits.ok()) return request.Finish(fits);
   add.clear_hashedpassword();  // the client's word is no hash
   if (!add.options().no_password()) {
     return ChangeWithHash(request, AuthRequestKind::kUserAdd, std::move(add));
@@ -145,7 +161,7 @@ void RegisterAuth(const AuthParts& parts, ServiceDispatcher* dispatcher) {
   serve("UserChangePassword", UserChangePassword);
   serve("UserGrantRole", Change<etcdserverpb::AuthUserGrantRoleRequest, Kind::kUserGrantRole>);
   serve("UserRevokeRole", Change<etcdserverpb::AuthUserRevokeRoleRequest, Kind::kUserRevokeRole>);
-  serve("RoleAdd", Change<etcdserverpb::AuthRoleAddRequest, Kind::kRoleAdd>);
+  serve("RoleAdd", RoleAdd);
   serve("RoleGet", Ask(RoleGet));
   serve("RoleList", Ask(RoleList));
   serve("RoleDelete", Change<etcdserverpb::AuthRoleDeleteRequest, Kind::kRoleDelete>);

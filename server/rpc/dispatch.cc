@@ -1,6 +1,8 @@
 #include "server/rpc/dispatch.h"
 
+#include <memory>
 #include <utility>
+#include <vector>
 
 #include <google/protobuf/descriptor.h>
 
@@ -62,10 +64,17 @@ bool RequiresLeader(const CallContext& context) {
   return leader.has_value() && *leader == "true";
 }
 
-// An operator needs these two to choose the member from which to recover the cluster.
+void FinishStreams(const std::vector<std::weak_ptr<Stream>>& streams, base::ErrorId error) {
+  for (const auto& weak : streams) {
+    if (auto stream = weak.lock()) stream->Finish(base::ApiError(error));
+  }
+}
+
+// An operator needs these to learn why there is no quorum, and from which member to recover.
 QuorumWait::Need NeedAtStart(const Method& method) {
   const bool shows_member = method.path == "/etcdserverpb.Maintenance/Status" ||
-                            method.path == "/etcdserverpb.Cluster/MemberList";
+                            method.path == "/etcdserverpb.Cluster/MemberList" ||
+                            method.path == "/etcdd.v1.Overview/Get";
   return shows_member ? QuorumWait::Need::kOwnLog : QuorumWait::Need::kReady;
 }
 
@@ -175,7 +184,11 @@ void ServiceDispatcher::Dispatch(std::shared_ptr<Stream> stream) {
     stream->SetEvents({});
     return stream->Finish(std::move(begun));
   }
-  if (RequiresLeader(*stream)) WatchForLeader(stream);
+  if (RequiresLeader(*stream)) leader_required_.push_back(stream);
+  if (server_->options().standby && entry.route.method->learners == Learners::kRefuse) {
+    served_as_standby_.push_back(stream);
+  }
+  ScheduleStreamCheck();
   entry.stream(std::move(stream));
 }
 
@@ -187,34 +200,30 @@ void ServiceDispatcher::OnEnd(CallContext& call, int64_t took_ns, const base::Re
   authorizer_.load().Count(call, {bytes, true, unary.request(), &reply, {}, took_ns});
 }
 
-void ServiceDispatcher::WatchForLeader(std::shared_ptr<Stream> stream) {
-  leader_required_.push_back(std::move(stream));
-  if (!std::exchange(checking_leader_, true)) {
-    checks_without_leader_ = 0;
-    CheckLeader();
-  }
+// Every election timeout, while there are such streams.
+void ServiceDispatcher::ScheduleStreamCheck() {
+  if (leader_required_.empty() && served_as_standby_.empty()) return;
+  if (std::exchange(checking_streams_, true)) return;
+  server_->strand().PostAfter(server_->options().timeouts().election,
+                              lifetime_.Guard([this] { CheckStreams(); }));
 }
 
-// Every election timeout, while there are such streams.
-void ServiceDispatcher::CheckLeader() {
-  const server::EtcdServerOptions& options = server_->options();
-  server_->strand().PostAfter(
-      options.election_ticks * options.tick_interval, lifetime_.Guard([this] {
-        if (server_->stopped()) return;
-        std::erase_if(leader_required_, [](const auto& stream) { return stream.expired(); });
-        checking_leader_ = !leader_required_.empty();
-        if (!checking_leader_) return;
-        checks_without_leader_ = server_->has_leader() ? 0 : checks_without_leader_ + 1;
-        if (checks_without_leader_ >= kChecksWithoutLeaderMax) {
-          checks_without_leader_ = 0;
-          for (const auto& weak : std::exchange(leader_required_, {})) {
-            if (auto stream = weak.lock()) {
-              stream->Finish(base::ApiError(base::ErrorId::kNoLeader));
-            }
-          }
-        }
-        CheckLeader();
-      }));
+void ServiceDispatcher::CheckStreams() {
+  checking_streams_ = false;
+  if (server_->stopped()) return;
+  const auto has_ended = [](const auto& stream) { return stream.expired(); };
+  std::erase_if(leader_required_, has_ended);
+  std::erase_if(served_as_standby_, has_ended);
+  const bool lacks_leader = !leader_required_.empty() && !server_->has_leader();
+  checks_without_leader_ = lacks_leader ? checks_without_leader_ + 1 : 0;
+  if (checks_without_leader_ >= kChecksWithoutLeaderMax) {
+    checks_without_leader_ = 0;
+    FinishStreams(std::exchange(leader_required_, {}), base::ErrorId::kNoLeader);
+  }
+  if (server_->refuses_as_learner()) {
+    FinishStreams(std::exchange(served_as_standby_, {}), base::ErrorId::kNotSupportedForLearner);
+  }
+  ScheduleStreamCheck();
 }
 
 absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) {
@@ -224,7 +233,7 @@ absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) 
   context.admission().route = &entry.route;
   if (begin_trace_ != nullptr) context.admission().trace = begin_trace_(context);
   if (server_->stopped()) return base::ApiError(base::ErrorId::kStopped);
-  if (entry.route.method->learners == Learners::kRefuse && server_->is_learner()) {
+  if (entry.route.method->learners == Learners::kRefuse && server_->refuses_as_learner()) {
     return base::ApiError(base::ErrorId::kNotSupportedForLearner);
   }
   const std::string_view version = context.metadata("client-api-version").value_or("unknown");

@@ -93,14 +93,16 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   // Counts the request, and checks what needs no caller.
   absl::Status Begin(const Entry& entry, CallContext& context);
   void OnEnd(CallContext& call, int64_t took_ns, const base::Reply& reply) override;
-  // SRV-041: streams that asked for a leader end when there has been none for a while.
-  void WatchForLeader(std::shared_ptr<Stream> stream);
-  void CheckLeader();
+  // Ends streams that the member can no longer serve: those that asked for a leader when there has
+  // been none for a while (SRV-041), and those of a standby that has turned out to be corrupt.
+  void ScheduleStreamCheck();
+  void CheckStreams();
 
   server::LocalMember* const server_;
   Authorizer authorizer_;
   std::vector<std::weak_ptr<Stream>> leader_required_;
-  bool checking_leader_ = false;
+  std::vector<std::weak_ptr<Stream>> served_as_standby_;
+  bool checking_streams_ = false;
   int checks_without_leader_ = 0;  // in a row
   ClientVersions client_versions_;
   int64_t slow_ns_ = INT64_MAX;

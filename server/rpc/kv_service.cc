@@ -28,7 +28,7 @@ void Range(RequestTo<KvParts> request) {
   if (!range) return request.Finish(MalformedRequest());
   absl::Status status = CheckRange(*range);
   if (!status.ok()) return request.Finish(std::move(status));
-  if (request.is_on_learner() && !range->serializable) {  // CLUS-031
+  if (request.is_on_refusing_learner() && !range->serializable) {  // CLUS-031
     return request.Finish(base::ApiError(base::ErrorId::kNotSupportedForLearner));
   }
   const KvParts* const parts = request.Admit(ReadEffect(range->serializable));

@@ -23,8 +23,8 @@ void Status(RequestTo<MaintenanceParts> request) {
   const server::LocalMember& member = *parts->member;
   etcdserverpb::StatusResponse response;
   response.set_version(std::string(server::kEtcdVersion));
-  response.set_dbsize(member.quota().allocated_bytes());
-  response.set_dbsizeinuse(std::min(member.quota().used_bytes(), response.dbsize()));
+  response.set_dbsize(member.quota().used_bytes());
+  response.set_dbsizeinuse(response.dbsize());
   response.set_leader(member.leader());
   response.set_raftindex(member.committed_index());
   response.set_raftterm(member.raft_term());

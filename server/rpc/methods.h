@@ -33,7 +33,7 @@ enum class Permission {
   kReadQueueWriteOwn,  // the same, and the caller's own key in it
 };
 
-// CLUS-031. Of ranges a learner serves only the serializable ones.
+// CLUS-031. Of ranges a learner serves only the serializable ones. A standby serves all.
 enum class Learners { kRefuse, kServe };
 
 // What the gRPC proxy does with a request.

@@ -1,13 +1,15 @@
+#include <string>
 #include <utility>
 
 #include "proto/overview.pb.h"
-#include "server/member/status/overview.h"
+#include "server/health/condition_texts.h"
+#include "server/health/member/overview.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {
 namespace {
 
-// Details name prefixes, clients and files, so only root gets them.
+// Details and specific remedies name prefixes, clients and files, so only root gets them.
 void TrimForClient(bool is_root, v1::OverviewResponse* overview) {
   for (v1::MemberOverview& member : *overview->mutable_members()) {
     if (!is_root) member.clear_error();
@@ -19,7 +21,12 @@ void TrimForClient(bool is_root, v1::OverviewResponse* overview) {
     if (!is_root) member.mutable_vitals()->clear_notes();
   }
   if (is_root) return;
-  for (v1::Condition& condition : *overview->mutable_conditions()) condition.clear_detail();
+  for (v1::Condition& condition : *overview->mutable_conditions()) {
+    condition.clear_detail();
+    for (const server::ConditionText& text : server::ConditionTexts()) {
+      if (text.name == condition.name()) condition.set_remedy(std::string(text.remedy));
+    }
+  }
 }
 
 void ServeOverview(const RequestTo<OverviewParts>& request, const v1::OverviewRequest& asked) {

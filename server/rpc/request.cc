@@ -34,6 +34,14 @@ absl::Status DiskStalled() {
       "through another member");
 }
 
+// The name of a certificate counts as a user also while authentication is off.
+void IdentifyWriter(const Call& call, auth::AuthInfo* who) {
+  std::string_view user = who->username;
+  if (user.empty()) user = call.certificate_common_name();
+  who->connection = std::hash<const void*>()(call.memory_owner());
+  who->client = user.empty() ? who->connection : std::hash<std::string_view>()(user);
+}
+
 }  // namespace
 
 bool Request::Admit(Effect effect) const {
@@ -71,6 +79,7 @@ bool Request::Admit(Effect effect) const {
     admission.who = {};
   }
   if (authorizer.auditor() != nullptr && !IsRead(effect)) admission.who.call = call_;
+  if (!IsRead(effect)) IdentifyWriter(*call_, &admission.who);
   if (may.ok()) return true;
 
   admission.effect = Effect::kNone;

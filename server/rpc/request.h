@@ -64,7 +64,7 @@ class Request {
     return false;
   }
   const server::EtcdServerOptions& options() const { return authorizer().server()->options(); }
-  bool is_on_learner() const { return authorizer().server()->is_learner(); }
+  bool is_on_refusing_learner() const { return authorizer().server()->refuses_as_learner(); }
   // From a majority. Only a kLocalRead is admitted then.
   bool is_cut_off() const { return authorizer().server()->leadership().IsCutOff(); }
   // Runs the handler once the member has what is needed, or refuses the request.

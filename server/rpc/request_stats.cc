@@ -8,6 +8,7 @@
 #include "proto/rpc.pb.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
+#include "server/base/log/log_sampler.h"
 #include "server/rpc/methods.h"
 
 namespace etcdd::rpc {
@@ -101,26 +102,21 @@ RequestCounts CountRequest(std::string_view method, std::string_view request,
   return {succeeded ? txn.success_size() : txn.failure_size(), 0};
 }
 
-bool RequestStats::IsDue() {
-  const int64_t second = clock_->recent_ns() / 1'000'000'000;
-  if (second != second_) lines_ = 0;
-  second_ = second;
-  return ++lines_ <= kLinesPerSecond || lines_ % kLinesPerSecond == 0;
-}
-
 void RequestStats::Log(const Call& call, absl::Duration took, const base::Reply& reply) {
-  if (!IsDue()) return;
+  // When every request is slow, parsing each for an omitted line would make it slower.
+  constexpr std::string_view kMessage = "request stats";
+  if (!base::AdmitLogLine(base::LogLevel::kWarn, kMessage)) return;
   const RequestCounts counts = CountRequest(call.method(), call.request(), reply);
-  ETCDD_LOG(kWarn, "request stats",
-            {{"start time", base::LogTime(clock_->Wall() - took)},
-             {"time spent", base::LogDuration(took)},
-             {"remote", call.peer()},
-             {"response type", call.method()},
-             {"request count", counts.request},
-             {"request size", uint64_t{call.request().size()}},
-             {"response count", counts.response},
-             {"response size", uint64_t{reply.size()}},
-             {"request content", LoggableRequest(call.method(), call.request())}});
+  base::LogAdmitted(base::LogLevel::kWarn, "", __FILE__, __LINE__, kMessage,
+                    {{"start time", base::LogTime(clock_->Wall() - took)},
+                     {"time spent", base::LogDuration(took)},
+                     {"remote", call.peer()},
+                     {"response type", call.method()},
+                     {"request count", counts.request},
+                     {"request size", uint64_t{call.request().size()}},
+                     {"response count", counts.response},
+                     {"response size", uint64_t{reply.size()}},
+                     {"request content", LoggableRequest(call.method(), call.request())}});
 }
 
 }  // namespace etcdd::rpc

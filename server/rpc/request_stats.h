@@ -18,23 +18,14 @@ namespace etcdd::rpc {
 
 class RequestStats {
  public:
-  // In one second so many lines are written in full, then each hundredth (etcd): when everything is
-  // slow, the log must not make it slower.
-  static constexpr int kLinesPerSecond = 100;
-
   // `clock` must outlive this object.
   explicit RequestStats(const base::RecentClock* clock) : clock_(clock) {}
 
   // `reply` is empty for a request that failed.
   void Log(const Call& call, absl::Duration took, const base::Reply& reply);
 
-  // Whether the next line is one to write.
-  bool IsDue();
-
  private:
   const base::RecentClock* const clock_;
-  int64_t second_ = 0;
-  int lines_ = 0;  // in that second
 };
 
 // What the line says of the request: the keys of a Range, Put, DeleteRange or Txn. Values,

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "boost/beast/http/status.hpp"
 #include "server/net/http1/websocket_session.h"
+#include "server/net/time_slice.h"
 
 namespace etcdd::net {
 namespace {
@@ -247,7 +248,7 @@ void Http1Session::Receive(std::string_view bytes) {
 }
 
 bool Http1Session::MayParse() const {
-  if (input_.empty()) return false;
+  if (input_.empty() || backlog_timer_.scheduled()) return false;
   if (exchange_ != nullptr) {
     // Behind a complete body comes the next request, which waits.
     return in_pieces_ && !body_held_ && !body_reader_.done() && exchange_->reads_body();
@@ -259,13 +260,18 @@ bool Http1Session::MayParse() const {
 void Http1Session::Advance() {
   // An answer given inside the handler comes back here; the loop goes on instead of recursing.
   if (std::exchange(advancing_, true)) return;
+  EventLoop& loop = host_->loop();
+  const TimeSlice slice(loop.clock(), kReceiveTimeMax);
   while (MayParse()) {
     const bool enough = parser_->done() ? ParseBody() : ParseHeader();
     if (!enough) break;
+    if (exchange_ == nullptr && MayParse() && slice.IsOver()) {
+      backlog_timer_.Schedule(&loop.timers(), loop.now());
+    }
   }
   advancing_ = false;
   CountMemory();
-  if (input_ended_) CloseIfDone();
+  if (input_ended_ && !backlog_timer_.scheduled()) CloseIfDone();
 }
 
 bool Http1Session::OnEndOfInput() {
@@ -553,6 +559,7 @@ bool Http1Session::finished() const {
 
 bool Http1Session::wants_input() const {
   if (successor_ != nullptr) return successor_->wants_input();
+  if (backlog_timer_.scheduled()) return false;
   // While a request is handled the next ones wait in the socket, but for one header's worth: a
   // client that hangs up is only noticed by reading.
   return input_.size() < (parser_->done() ? kHttp1UnreadBytesMax : kHttp1HeaderBytesMax);
@@ -564,6 +571,7 @@ void Http1Session::OnConnectionLost() {
   request_timer_.Cancel();
   stall_timer_.Cancel();
   half_close_timer_.Cancel();
+  backlog_timer_.Cancel();
   host_->loop().Forget(this);
   input_.clear();
   output_.Clear();

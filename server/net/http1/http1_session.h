@@ -133,6 +133,7 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   bool input_ended_ = false;
   absl::Duration dispatched_at_;
   Timer half_close_timer_{[this] { Advance(); }};
+  Timer backlog_timer_{[this] { OnTurn(); }};  // pipelined requests wait for their next time slice
   base::MemoryAccount head_bytes_;
   base::MemoryAccount arriving_;
   base::MemoryAccount unanswered_;

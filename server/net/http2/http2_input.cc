@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "server/net/http2/http2_session.h"
+#include "server/net/time_slice.h"
 
 namespace etcdd::net {
 namespace {
@@ -33,7 +34,7 @@ void Http2Session::Receive(std::string_view bytes) {
 }
 
 void Http2Session::ReadFrames(std::string_view bytes) {
-  const absl::Duration until = loop().clock().Monotonic() + kReceiveTimeMax;
+  const TimeSlice slice(loop().clock(), kReceiveTimeMax);
   FrameHeader frame;
   std::string_view payload;
   for (int frames = 1; !failed_ && !deaf_; ++frames) {
@@ -43,7 +44,7 @@ void Http2Session::ReadFrames(std::string_view bytes) {
       case FrameReader::Outcome::kFrame: OnFrame(frame, payload); break;
     }
     if (bytes.empty() || frames % kFramesPerLook != 0) continue;
-    if (!IsHeldBack() && loop().clock().Monotonic() < until) continue;
+    if (!IsHeldBack() && !slice.IsOver()) continue;
     kept_input_.assign(bytes);
     return ResumeInput();
   }

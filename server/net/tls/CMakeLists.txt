@@ -22,6 +22,8 @@ etcdd_library(
     tls_socket.cc
     tls_stream.cc
     tls_verify.cc
+    handshake_threads.cc
+    revocable_connections.cc
   HEADERS
     caller_names.h
     certificate.h
@@ -31,11 +33,13 @@ etcdd_library(
     der.h
     derived_certificates.h
     either_stream.h
+    handshake_threads.h
     issue.h
     name_constraints.h
     name_syntax.h
     openssl.h
     policies.h
+    revocable_connections.h
     self_signed.h
     signature.h
     tls_config.h

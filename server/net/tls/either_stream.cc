@@ -15,8 +15,9 @@ constexpr char kTlsHandshake = 22;  // record type, the first byte of every Clie
 
 class EitherStream final : public ByteStream {
  public:
-  EitherStream(int fd, TlsServerContext* context, std::string remote, absl::Duration now)
-      : fd_(fd), context_(context), remote_(std::move(remote)), now_(now) {}
+  EitherStream(int fd, TlsServerContext* context, std::string remote, absl::Duration now,
+               HandshakeThreads* threads)
+      : fd_(fd), context_(context), remote_(std::move(remote)), now_(now), threads_(threads) {}
   ~EitherStream() override {
     if (inner_ == nullptr) ::close(fd_);
   }
@@ -74,8 +75,9 @@ class EitherStream final : public ByteStream {
       const bool later = errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
       return later ? IoResult::kWouldBlock : IoResult::kFailed;
     }
-    inner_ = first == kTlsHandshake ? NewTlsServerStream(fd_, context_, std::move(remote_), now_)
-                                    : NewSocketStream(fd_);
+    inner_ = first == kTlsHandshake
+                 ? NewTlsServerStream(fd_, context_, std::move(remote_), now_, threads_)
+                 : NewSocketStream(fd_);
     inner_->OnHandshakeProgress(std::move(on_progress_));
     if (loop_ != nullptr) {
       loop_->Unwatch(fd_, handler_);
@@ -88,6 +90,7 @@ class EitherStream final : public ByteStream {
   TlsServerContext* const context_;
   std::string remote_;
   const absl::Duration now_;
+  HandshakeThreads* const threads_;
   EventLoop* loop_ = nullptr;  // with the handler, for the inner stream
   IoHandler* handler_ = nullptr;
   absl::AnyInvocable<void()> on_progress_;
@@ -97,8 +100,8 @@ class EitherStream final : public ByteStream {
 }  // namespace
 
 std::unique_ptr<ByteStream> NewEitherStream(int fd, TlsServerContext* context, std::string remote,
-                                            absl::Duration now) {
-  return std::make_unique<EitherStream>(fd, context, std::move(remote), now);
+                                            absl::Duration now, HandshakeThreads* threads) {
+  return std::make_unique<EitherStream>(fd, context, std::move(remote), now, threads);
 }
 
 }  // namespace etcdd::net

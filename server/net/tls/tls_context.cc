@@ -14,6 +14,7 @@
 #include "server/net/tls/certificate.h"
 #include "server/net/tls/derived_certificates.h"
 #include "server/net/tls/tls_verify.h"
+#include "server/os/detached.h"
 
 namespace etcdd::net {
 namespace {
@@ -41,6 +42,8 @@ constexpr char kGroups[] =
 // A certificate expires soon in this last part of its life. Tools for renewal act earlier.
 constexpr int kExpiryWarningPart = 10;
 constexpr absl::Duration kExpiryWarningMax = absl::Hours(30 * 24);
+
+constexpr absl::Duration kCrlPollInterval = absl::Seconds(1);
 
 absl::Status OpensslFailure(const char* what) {
   return absl::InvalidArgumentError(absl::StrCat("tls: ", what, ": ", TakeOpensslError()));
@@ -78,6 +81,8 @@ class TlsContext::Files {
   absl::Status Open(base::FileSystem& fs);
   // Re-reads what has changed, and what failed last time; blocks.
   void Refresh();
+  // Whether the CRL file has changed, or failed last time; blocks.
+  bool IsCrlStale();
   // Does not wait for a reading.
   std::shared_ptr<const TlsState> state() {
     const absl::MutexLock lock(&state_mu_);
@@ -116,6 +121,8 @@ class TlsContext::Files {
 
   const TlsConfig config_;
   const Role role_;
+  const std::shared_ptr<RevocableConnections> connections_ =
+      std::make_shared<RevocableConnections>();
   std::string ciphers_;  // OpenSSL's names
   std::string alpn_;     // in wire form, by preference
 
@@ -172,6 +179,11 @@ bool TlsContext::Files::AnyChange() {
     any |= std::exchange(file->stamp, now) != now;
   }
   return any;
+}
+
+bool TlsContext::Files::IsCrlStale() {
+  const absl::MutexLock lock(&reading_mu_);
+  return !crl_status_.ok() || StampOf(crl_.path) != crl_.stamp;
 }
 
 void TlsContext::Files::Refresh() {
@@ -281,6 +293,7 @@ absl::Status TlsContext::Files::ReadCrl(base::FileSystem& fs) {
   if (crl_.path.empty()) return absl::OkStatus();
   ETCDD_ASSIGN_OR_RETURN(RevokedSerials serials, LoadRevokedSerials(fs, crl_.path));
   revoked_ = std::make_shared<const RevokedSerials>(std::move(serials));
+  connections_->Revoke(revoked_, crl_.path);
   return absl::OkStatus();
 }
 
@@ -334,6 +347,7 @@ absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
   auto state = std::make_shared<TlsState>();
   state->context = std::move(context);
   state->revoked = revoked_;
+  state->connections = connections_;
   std::vector<Validity> validities = Validities();
   const absl::MutexLock lock(&state_mu_);
   validities_ = std::move(validities);
@@ -397,9 +411,18 @@ TlsContext::TlsContext(TlsConfig config, Role role)
       files_(std::make_shared<Files>(config_, role)),
       reading_([files = files_] { files->Refresh(); }) {}
 
-TlsContext::~TlsContext() = default;
+TlsContext::~TlsContext() { destroyed_->Notify(); }
 
-absl::Status TlsContext::Open(base::FileSystem& fs) { return files_->Open(fs); }
+absl::Status TlsContext::Open(base::FileSystem& fs) {
+  ETCDD_RETURN_IF_ERROR(files_->Open(fs));
+  if (config_.crl_file.empty()) return absl::OkStatus();
+  return os::RunDetached([weak = std::weak_ptr<Files>(files_), destroyed = destroyed_] {
+    while (!destroyed->WaitForNotificationWithTimeout(kCrlPollInterval)) {
+      const std::shared_ptr<Files> files = weak.lock();
+      if (files != nullptr && files->IsCrlStale()) files->Refresh();
+    }
+  });
+}
 
 std::shared_ptr<const TlsState> TlsContext::Current() {
   files_->Refresh();

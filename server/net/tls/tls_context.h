@@ -2,7 +2,8 @@
 
 // From a TlsConfig to what new connections need of OpenSSL, and the files behind it kept fresh:
 // before every handshake a detached thread looks whether certificate, key, CA bundle or CRL have
-// changed (one stat each) and then reads them anew. Running connections keep what they began with.
+// changed (one stat each) and then reads them anew. Running connections keep what they began with,
+// except that a new CRL ends those that it revokes. So the CRL is also looked at every second.
 // A new file that is missing, wrong or hangs changes nothing: what was read before stays in force,
 // and the next handshake tries the file again.
 //
@@ -23,12 +24,14 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
+#include "absl/synchronization/notification.h"
 #include "absl/time/time.h"
 #include "server/base/condition.h"
 #include "server/base/file_system.h"
 #include "server/base/log/repeated_lines.h"
 #include "server/net/tls/caller_names.h"
 #include "server/net/tls/openssl.h"
+#include "server/net/tls/revocable_connections.h"
 #include "server/net/tls/tls_config.h"
 #include "server/net/tls/tls_files.h"
 #include "server/os/fresh_reading.h"
@@ -40,6 +43,7 @@ namespace etcdd::net {
 struct TlsState {
   SslContextPtr context;
   std::shared_ptr<const RevokedSerials> revoked;
+  std::shared_ptr<RevocableConnections> connections;  // the same for all states of a context
 };
 
 class TlsContext {
@@ -72,6 +76,8 @@ class TlsContext {
   const TlsConfig config_;
   const std::shared_ptr<Files> files_;  // shared with a reading that hangs
   os::FreshReading reading_;
+  // Shared with the thread that polls the CRL.
+  const std::shared_ptr<absl::Notification> destroyed_ = std::make_shared<absl::Notification>();
   absl::Mutex refusals_mu_;
   base::RepeatedLines refusals_ ABSL_GUARDED_BY(refusals_mu_);
 };

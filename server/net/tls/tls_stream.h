@@ -9,6 +9,7 @@
 
 #include "absl/time/time.h"
 #include "server/net/byte_stream.h"
+#include "server/net/tls/handshake_threads.h"
 #include "server/net/tls/tls_context.h"
 
 namespace etcdd::net {
@@ -17,10 +18,12 @@ namespace etcdd::net {
 
 // The accepting side. `remote` is the client's address, for the log: a handshake that fails is
 // logged as `rejected connection on client endpoint` (or `on peer endpoint`), the same failure of
-// one client once in a while; `now` is the loop's time.
+// one client once in a while; `now` is the loop's time. With `threads`, which outlive the stream,
+// the handshake runs there. The stream must then be watched, and `context` must outlive `threads`.
 std::unique_ptr<ByteStream> NewTlsServerStream(int fd, TlsServerContext* context,
                                                std::string remote,
-                                               absl::Duration now = absl::ZeroDuration());
+                                               absl::Duration now = absl::ZeroDuration(),
+                                               HandshakeThreads* threads = nullptr);
 
 // The dialing side. The socket may still be connecting. The server's certificate must name
 // `hostname` (a DNS name, or an IP address with or without brackets) in its SAN; a DNS name is also

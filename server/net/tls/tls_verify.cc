@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
@@ -17,6 +16,7 @@
 #include "server/base/status_macros.h"
 #include "server/net/tls/certificate_chain.h"
 #include "server/net/tls/certificate_names.h"
+#include "server/net/tls/revocable_connections.h"
 
 namespace etcdd::net {
 namespace {
@@ -65,9 +65,7 @@ std::string KeyRefusal(const std::vector<CertificatePtr>& shown, const EVP_PKEY*
 // The first certificate of `shown` that is revoked, as the refusal.
 std::string FindRevoked(const std::vector<CertificatePtr>& shown, const RevokedSerials& revoked) {
   for (const CertificatePtr& each : shown) {
-    if (!revoked.contains(each->serial)) continue;
-    return absl::StrCat("transport: certificate serial ", absl::BytesToHexString(each->serial),
-                        " revoked");
+    if (revoked.contains(each->serial)) return RevocationText(std::string(each->serial));
   }
   return {};
 }
@@ -180,6 +178,9 @@ int VerifyCertificate(X509_STORE_CTX* store, void*) {
   CertificateFault fault;
   if (shown.ok()) {
     fault = FindFault(*shown, store, *facts);
+    if (!fault.any() && facts->revoked != nullptr) {
+      for (const CertificatePtr& each : *shown) facts->serials.emplace_back(each->serial);
+    }
     if (!fault.any()) facts->verified = std::move(shown->front());
   } else {
     fault = {X509_V_ERR_CERT_REJECTED,

@@ -7,6 +7,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "server/net/tls/certificate.h"
 #include "server/net/tls/openssl.h"
@@ -23,6 +24,7 @@ struct TlsHandshakeFacts {
   std::shared_ptr<const RevokedSerials> revoked;
   std::string certificate_message;  // as the other side sent it; kept until it is judged
   CertificatePtr verified;          // the other side's certificate, once it is taken
+  std::vector<std::string> serials;  // of all that were shown with it, if there is a CRL
   std::string refusal;  // why the certificate was refused, in Go's words; empty: it was not
 };
 

@@ -47,8 +47,10 @@ etcdd_test(
     tls_context_test.cc
     tls_stream_test.cc
     websocket_test.cc
+    handshake_threads_test.cc
   DEPENDS net_test_support)
 etcdd_test(NAME threaded_stream_test SOURCES threaded_stream_test.cc DEPENDS net_test_support)
+etcdd_test(NAME dialer_test SOURCES dialer_test.cc DEPENDS etcdd_event_loop etcdd_test_support)
 etcdd_test(NAME grpc_link_test SOURCES grpc_link_test.cc DEPENDS etcdd_grpc_link)
 etcdd_test(NAME tls_records_test SOURCES tls_records_test.cc DEPENDS net_test_support)
 etcdd_test(NAME tls_key_exchange_test SOURCES key_exchange_test.cc DEPENDS net_test_support)

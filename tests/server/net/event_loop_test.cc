@@ -17,6 +17,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/net/time_slice.h"
 #include "server/net/timer_queue.h"
 #include "tests/server/net/http2_fixture.h"
 
@@ -173,6 +174,33 @@ TEST(EventLoopThreadTest, OtherThreadsWakeItAndStopIt) {
   EXPECT_EQ(ran.load(), 20'000);
 }
 
+TEST_F(EventLoopTest, BacklogsShareOneTimeSliceAndTakeTurns) {
+  std::vector<size_t> order;
+  std::array<std::unique_ptr<Timer>, 3> timers;
+  for (size_t i = 0; i < timers.size(); ++i) {
+    timers[i] = std::make_unique<Timer>([&, i] {
+      order.push_back(i);
+      clock_.Advance(absl::Milliseconds(2));
+      timers[i]->Schedule(&loop_.timers(), loop_.now());
+    });
+    timers[i]->Schedule(&loop_.timers(), loop_.now());
+  }
+  Turn();
+  Turn();
+  EXPECT_THAT(order, ElementsAre(0, 1));
+  // They get as much time as the other work of a busy turn.
+  CountingHook other;
+  other.action = [&] { clock_.Advance(absl::Milliseconds(4)); };
+  loop_.NextTurn(&other);
+  Turn();
+  EXPECT_THAT(order, ElementsAre(0, 1, 2, 0));
+}
+
+void FireAll(TimerQueue* queue, absl::Duration now) {
+  const ManualClock clock;
+  queue->Fire(now, TimeSlice(clock, absl::InfiniteDuration()));
+}
+
 TEST(TimerQueueTest, FiresInOrderOfTime) {
   TimerQueue queue;
   std::vector<int> fired;
@@ -191,12 +219,12 @@ TEST(TimerQueueTest, FiresInOrderOfTime) {
   }
   std::sort(expected.begin(), expected.end());
   for (int now = 0; now < 1000; now += 50) {
-    queue.Fire(absl::Seconds(now));
+    FireAll(&queue, absl::Seconds(now));
     const auto due = std::upper_bound(expected.begin(), expected.end(), now);
     ASSERT_EQ(fired, std::vector<int>(expected.begin(), due)) << now;
     ASSERT_EQ(queue.next(), due == expected.end() ? absl::InfiniteDuration() : absl::Seconds(*due));
   }
-  queue.Fire(absl::Seconds(1000));
+  FireAll(&queue, absl::Seconds(1000));
   EXPECT_EQ(fired, expected);
   EXPECT_EQ(queue.size(), 0u);
 }
@@ -208,11 +236,11 @@ TEST(TimerQueueTest, ATimerMayBeRescheduledByItsOwnCallback) {
     if (++count < 3) timer.Schedule(&queue, absl::ZeroDuration());
   });
   timer.Schedule(&queue, absl::ZeroDuration());
-  queue.Fire(absl::Seconds(1));
+  FireAll(&queue, absl::Seconds(1));
   EXPECT_EQ(count, 1);  // once per turn
-  queue.Fire(absl::Seconds(1));
-  queue.Fire(absl::Seconds(1));
-  queue.Fire(absl::Seconds(1));
+  FireAll(&queue, absl::Seconds(1));
+  FireAll(&queue, absl::Seconds(1));
+  FireAll(&queue, absl::Seconds(1));
   EXPECT_EQ(count, 3);
 }
 

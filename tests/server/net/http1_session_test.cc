@@ -11,6 +11,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "server/base/bytes.h"
+#include "server/net/limits.h"
 #include "tests/server/net/http1_fixture.h"
 
 namespace etcdd::net {
@@ -506,6 +507,26 @@ TEST_F(Http1SessionTest, AClientThatTakesNothingIsLetGoWhenOthersNeedTheMemory) 
   session_->SetOutputBlocked(true);
   Advance(kAbandonedReplyTime);
   EXPECT_TRUE(session_->failed());
+}
+
+TEST_F(Http1SessionTest, PipelinedRequestsYieldAfterTheirTimeSlice) {
+  int answered = 0;
+  handler_ = [&](const std::shared_ptr<Http1Exchange>& each) {
+    ++answered;
+    clock_.Advance(kReceiveTimeMax);
+    each->Respond({});
+  };
+  const std::string get = "GET /whole HTTP/1.1\r\nHost: h\r\n\r\n";
+  session_->Receive(get + get + get);
+  EXPECT_EQ(answered, 1);
+  EXPECT_FALSE(session_->wants_input());
+  session_->OnEndOfInput();
+  session_->Produce(&produced_);
+  loop_.RunTurn(absl::ZeroDuration());
+  EXPECT_EQ(answered, 2);
+  Turn();
+  EXPECT_EQ(answered, 3);
+  EXPECT_TRUE(session_->finished());
 }
 
 TEST_F(Http1SessionTest, ADrainWaitsForAFiniteStream) {

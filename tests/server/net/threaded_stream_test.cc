@@ -392,22 +392,19 @@ TEST_F(ThreadedStreamTest, AnAnswerIsReadAfterAWriteHasFailed) {
   EXPECT_EQ(owner.received, "refused");
 }
 
-TEST_F(ThreadedStreamTest, HandshakesOfClientsHappenOnTheThreadAndThoseOfPeersAtHome) {
+TEST_F(ThreadedStreamTest, ATlsStreamIsLentOnlyAfterItsHandshake) {
   Owner& client = OpenTls();
+  EXPECT_EQ(loans(), 0U);
+  client.Write(Scrambled(kLongBytes));
   EXPECT_EQ(loans(), 1U);
+  EXPECT_TRUE(client.stream->ready());
   EXPECT_TRUE(client.stream->encrypted());
-  BeQuiet();
-  Turn();
-  EXPECT_EQ(threads_.lent(), 0U);
-  group_.peers = true;
-  OpenTls();
-  EXPECT_EQ(loans(), 1U);
 }
 
 TEST_F(ThreadedStreamTest, APlainClientOnAPortForBothIsNotEncrypted) {
   MakeContexts();
   const auto [ours, theirs] = Sockets();
-  Owner& owner = Open(NewEitherStream(ours, server_.get(), "192.0.2.1:1", absl::ZeroDuration()),
+  Owner& owner = Open(NewEitherStream(ours, server_.get(), "192.0.2.1:1", {}, nullptr),
                       NewSocketStream(theirs));
   owner.OtherWrites("GET");
   Turn();

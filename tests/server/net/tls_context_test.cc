@@ -15,6 +15,7 @@
 #include "server/base/clock.h"
 #include "server/net/tls/self_signed.h"
 #include "server/net/tls/tls_config.h"
+#include "server/net/tls/tls_stream.h"
 #include "tests/server/net/tls_fixture.h"
 
 namespace etcdd::net {
@@ -194,6 +195,28 @@ TEST_F(TlsContextTest, ANewCrlTakesEffectThoughTheCertificateIsBroken) {
   EXPECT_FALSE(Connect().server->ready());
   File("crl.pem", ca_.Revoke({8}));
   EXPECT_EQ(Connect().server->peer_common_name(), "alice");
+}
+
+TEST_F(TlsContextTest, ANewCrlEndsOpenConnectionsAndRunningHandshakes) {
+  server_config_.trusted_ca_file = File("ca.pem", ca_.certificate());
+  server_config_.crl_file = File("crl.pem", ca_.Revoke({}));
+  Use(ca_.Issue(CertificateRequest().Name("alice").Serial(9)), "client", &client_config_);
+  MakeContexts();
+  TlsPair open = Connect();
+  const auto [ours, theirs] = Sockets();
+  TlsPair begun(NewTlsServerStream(ours, server_.get(), "192.0.2.1:1"),
+                NewTlsClientStream(theirs, client_.get(), "localhost"));
+  ASSERT_EQ(begun.server->Write(&begun.server_output), IoResult::kWouldBlock);
+  open.ClientSays("unread");
+  ASSERT_EQ(open.client->Write(&open.client_output), IoResult::kOk);
+  File("crl.pem", ca_.Revoke({9}));
+  server_->Current();
+  for (TlsPair* pair : {&open, &begun}) {
+    pair->Run();
+    EXPECT_EQ(pair->server->error_text(), "transport: certificate serial 09 revoked");
+    EXPECT_EQ(pair->at_server, "");
+    EXPECT_NE(pair->client_end, IoResult::kOk);
+  }
 }
 
 TEST(TlsConfigTest, CipherSuitesByTheirNames) {

@@ -7,8 +7,6 @@
 
 #include "gtest/gtest.h"
 #include "proto/rpc.pb.h"
-#include "server/base/recent_clock.h"
-#include "tests/support/fake_clock.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -81,22 +79,6 @@ TEST(RequestStats, CountsStandBehindLongRecords) {
   reply.AppendField(2, base::Bytes::Copy("short"));
   base::AppendVarintField(4, 1234, &reply.text());
   EXPECT_EQ(CountRequest("/etcdserverpb.KV/Range", "", reply).response, 1234);
-}
-
-TEST(RequestStats, AFloodOfSlowRequestsIsNotAFloodOfLines) {
-  testing::FakeClock time;
-  const base::RecentClock clock(&time);
-  clock.Monotonic();
-  RequestStats stats(&clock);
-  const auto due_of = [&stats](int requests) {
-    int due = 0;
-    for (int i = 0; i < requests; ++i) due += stats.IsDue() ? 1 : 0;
-    return due;
-  };
-  EXPECT_EQ(due_of(1000), 109);
-  time.AdvanceBy(absl::Seconds(1));
-  clock.Monotonic();
-  EXPECT_EQ(due_of(50), 50);
 }
 
 }  // namespace

@@ -9,7 +9,7 @@ etcdd_library(NAME etcdd_auth
     jwt_signature.cc
     jwt_token.cc
     password_hash.cc
-    permission_cache.cc
+    role_index.cc
     simple_token.cc
     token_fingerprint.cc
     token_options.cc
@@ -18,12 +18,15 @@ etcdd_library(NAME etcdd_auth
     jwt_signature.h
     jwt_token.h
     password_hash.h
-    permission_cache.h
+    role_index.h
     simple_token.h
     token_options.h
     token_provider.h
   DEPENDS
     absl::flat_hash_map
+    absl::flat_hash_set
+    absl::inlined_vector
+    absl::span
     absl::status
     absl::statusor
     absl::strings

@@ -15,6 +15,9 @@ struct AuthInfo {
   uint32_t password_stamp = 0;
   // The rpc::Call that asks, if there is an audit log. It ties an entry to that call.
   std::weak_ptr<void> call = {};
+  // Whose share its writes use, as in consensus::WriterId.
+  uint64_t client = 0;
+  uint64_t connection = 0;
 
   friend bool operator==(const AuthInfo& a, const AuthInfo& b) {
     return a.username == b.username && a.revision == b.revision &&

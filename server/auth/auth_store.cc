@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/parse.h"
-#include "server/base/abseil.h"
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/base/crc32c.h"
@@ -30,19 +29,26 @@ absl::Status Broken(absl::string_view bucket) {
       "backup or from its cluster"));
 }
 
-template <typename Record>
+template <typename Entry>
 absl::Status LoadRecords(const mvcc::View& view, Bucket bucket,
-                         std::map<std::string, Record, std::less<>>* records) {
+                         std::map<std::string, Entry, std::less<>>* entries) {
   bool readable = true;
   ETCDD_RETURN_IF_ERROR(
       view.Scan(bucket, "", "", [&](std::string_view key, std::string_view value) {
-        Record record;
-        readable = proto::ParseKnownFields(value, &record);
-        if (readable) records->emplace(key, std::move(record));
+        readable = proto::ParseKnownFields(value, &(*entries)[std::string(key)].record);
         return readable;
       }));
   const std::string_view name = mvcc::BucketName(bucket);
   return readable ? absl::OkStatus() : Broken({name.data(), name.size()});
+}
+
+// What the allocator takes for the node of a map, beside the entry: links, key and rounding.
+constexpr uint64_t kMapNodeBytes = 80;
+
+// A string on the heap. A short one holds its text itself; the allocator rounds up the others.
+uint64_t StringBytes(const std::string& text) {
+  const size_t size = text.capacity();
+  return sizeof(std::string) + (size < 16 ? 0 : (size + size / 8) / 16 * 16 + 16);
 }
 
 // AUTH-016.
@@ -65,7 +71,7 @@ absl::Status AuthStore::Restore(const mvcc::View& view) {
   revision_ = kFirstAuthRevision;
   users_.clear();
   roles_.clear();
-  cache_.clear();
+  record_bytes_ = 0;
   tokens_->InvalidateAll();
   auto enabled = view.Get(Bucket::kAuth, kEnabledKey);
   if (!enabled.ok() && !absl::IsNotFound(enabled.status())) return enabled.status();
@@ -77,7 +83,10 @@ absl::Status AuthStore::Restore(const mvcc::View& view) {
     revision_ = std::max(base::ReadBigEndian64(revision->data()), kFirstAuthRevision);
   }
   ETCDD_RETURN_IF_ERROR(LoadRecords(view, Bucket::kAuthUsers, &users_));
-  return LoadRecords(view, Bucket::kAuthRoles, &roles_);
+  ETCDD_RETURN_IF_ERROR(LoadRecords(view, Bucket::kAuthRoles, &roles_));
+  for (auto& [name, user] : users_) Refresh(user);
+  for (auto& [name, role] : roles_) Refresh(role);
+  return absl::OkStatus();
 }
 
 // --- Applied entries -----------------------------------------------------------------------------
@@ -108,11 +117,10 @@ void AuthStore::Disable(mvcc::Batch& batch) {
 absl::Status AuthStore::UserAdd(const NewUser& user, mvcc::Batch& batch) {
   if (user.name.empty()) return ApiError(ErrorId::kUserEmpty);
   if (FindUser(user.name) != nullptr) return ApiError(ErrorId::kUserAlreadyExist);
-  authpb::User record;
+  authpb::User& record = users_[std::string(user.name)].record;
   record.set_name(std::string(user.name));
   record.mutable_options()->set_no_password(user.no_password);
   if (!user.no_password) record.set_password(std::string(user.password_hash));
-  users_.emplace(user.name, std::move(record));
   WriteUser(user.name, batch);
   NextRevision(batch);
   ETCDD_LOG(kInfo, "added a user", {{"user-name", user.name}});
@@ -123,9 +131,9 @@ absl::Status AuthStore::UserDelete(std::string_view name, mvcc::Batch& batch) {
   if (enabled_ && name == kRootUser) return ApiError(ErrorId::kInvalidAuthMgmt);
   auto found = users_.find(name);
   if (found == users_.end()) return ApiError(ErrorId::kUserNotFound);
+  record_bytes_ -= found->second.bytes;
   users_.erase(found);
   batch.Delete(Bucket::kAuthUsers, name);
-  cache_.erase(Abseil(name));
   tokens_->InvalidateUser(name);
   NextRevision(batch);
   ETCDD_LOG(kInfo, "deleted a user", {{"user-name", name}});
@@ -136,7 +144,7 @@ absl::Status AuthStore::UserChangePassword(std::string_view name, std::string_vi
                                            mvcc::Batch& batch) {
   auto found = users_.find(name);
   if (found == users_.end()) return ApiError(ErrorId::kUserNotFound);
-  authpb::User& user = found->second;
+  authpb::User& user = found->second.record;
   if (!user.options().no_password()) user.set_password(std::string(password_hash));
   WriteUser(name, batch);
   tokens_->InvalidateUser(name);
@@ -153,11 +161,10 @@ absl::Status AuthStore::UserGrantRole(std::string_view name, std::string_view ro
     return ApiError(ErrorId::kRoleNotFound);
   }
   if (HasRole(name, role)) return absl::OkStatus();  // AUTH-014; no new revision
-  auto& roles = *found->second.mutable_roles();
+  auto& roles = *found->second.record.mutable_roles();
   roles.Add(std::string(role));
   std::sort(roles.begin(), roles.end());
   WriteUser(name, batch);
-  cache_.erase(Abseil(name));
   NextRevision(batch);
   ETCDD_LOG(kInfo, "granted a role to a user", {{"user-name", name}, {"added-role-name", role}});
   return absl::OkStatus();
@@ -171,10 +178,9 @@ absl::Status AuthStore::UserRevokeRole(std::string_view name, std::string_view r
   auto found = users_.find(name);
   if (found == users_.end()) return ApiError(ErrorId::kUserNotFound);
   if (!HasRole(name, role)) return ApiError(ErrorId::kRoleNotGranted);
-  auto& roles = *found->second.mutable_roles();
+  auto& roles = *found->second.record.mutable_roles();
   roles.erase(std::remove(roles.begin(), roles.end(), role), roles.end());
   WriteUser(name, batch);
-  cache_.erase(Abseil(name));
   NextRevision(batch);
   ETCDD_LOG(kInfo, "revoked a role from a user",
             {{"user-name", name}, {"revoked-role-name", role}});
@@ -184,9 +190,7 @@ absl::Status AuthStore::UserRevokeRole(std::string_view name, std::string_view r
 absl::Status AuthStore::RoleAdd(std::string_view name, mvcc::Batch& batch) {
   if (name.empty()) return ApiError(ErrorId::kRoleEmpty);
   if (roles_.find(name) != roles_.end()) return ApiError(ErrorId::kRoleAlreadyExist);
-  authpb::Role record;
-  record.set_name(std::string(name));
-  roles_.emplace(name, std::move(record));
+  roles_[std::string(name)].record.set_name(std::string(name));
   WriteRole(name, batch);
   NextRevision(batch);
   ETCDD_LOG(kInfo, "created a role", {{"role-name", name}});
@@ -197,15 +201,15 @@ absl::Status AuthStore::RoleDelete(std::string_view name, mvcc::Batch& batch) {
   if (enabled_ && name == kRootRole) return ApiError(ErrorId::kInvalidAuthMgmt);
   auto found = roles_.find(name);
   if (found == roles_.end()) return ApiError(ErrorId::kRoleNotFound);
+  record_bytes_ -= found->second.bytes;
   roles_.erase(found);
   batch.Delete(Bucket::kAuthRoles, name);
   for (auto& [user_name, user] : users_) {
     if (!HasRole(user_name, name)) continue;
-    auto& roles = *user.mutable_roles();
+    auto& roles = *user.record.mutable_roles();
     roles.erase(std::remove(roles.begin(), roles.end(), name), roles.end());
     WriteUser(user_name, batch);
   }
-  cache_.clear();
   NextRevision(batch);
   ETCDD_LOG(kInfo, "deleted a role", {{"role-name", name}});
   return absl::OkStatus();
@@ -218,7 +222,7 @@ absl::Status AuthStore::RoleGrantPermission(std::string_view name,
   if (!IsGrantable(*permission)) return ApiError(ErrorId::kInvalidAuthMgmt);
   auto found = roles_.find(name);
   if (found == roles_.end()) return ApiError(ErrorId::kRoleNotFound);
-  authpb::Role& role = found->second;
+  authpb::Role& role = found->second.record;
   auto& permissions = *role.mutable_keypermission();
   const auto is_held = IsOf({permission->key(), permission->range_end()});
   auto held = std::find_if(permissions.begin(), permissions.end(), [&](const auto& one) {
@@ -232,7 +236,6 @@ absl::Status AuthStore::RoleGrantPermission(std::string_view name,
                      [](const auto& a, const auto& b) { return a.key() < b.key(); });
   }
   WriteRole(name, batch);
-  cache_.clear();
   NextRevision(batch);
   ETCDD_LOG(kInfo, "granted/updated a permission to a user",
             {{"user-name", name},
@@ -246,13 +249,12 @@ absl::Status AuthStore::RoleRevokePermission(std::string_view name, const KeyRan
                                              mvcc::Batch& batch) {
   auto found = roles_.find(name);
   if (found == roles_.end()) return ApiError(ErrorId::kRoleNotFound);
-  authpb::Role& role = found->second;
+  authpb::Role& role = found->second.record;
   auto& permissions = *role.mutable_keypermission();
   const auto kept = std::remove_if(permissions.begin(), permissions.end(), IsOf(range));
   if (kept == permissions.end()) return ApiError(ErrorId::kPermissionNotGranted);
   permissions.erase(kept, permissions.end());
   WriteRole(name, batch);
-  cache_.clear();
   NextRevision(batch);
   ETCDD_LOG(kInfo, "revoked a permission on range",
             {{"role-name", name}, {"key", range.key}, {"range-end", range.range_end}});
@@ -293,7 +295,7 @@ absl::StatusOr<std::vector<authpb::Permission>> AuthStore::RoleGet(std::string_v
     all.set_range_end(std::string(kToTheEnd));
     return std::vector<authpb::Permission>{all};
   }
-  const auto& held = found->second.keypermission();
+  const auto& held = found->second.record.keypermission();
   return std::vector<authpb::Permission>(held.begin(), held.end());
 }
 
@@ -353,21 +355,19 @@ absl::Status AuthStore::CheckPermission(const AuthInfo& who, Access access,
                {"request key", range.key}});
     return ApiError(ErrorId::kAuthOldRevision);
   }
-  const authpb::User* user = FindUser(who.username);
-  if (user == nullptr) return ApiError(ErrorId::kPermissionDenied);
-  if (IsRoot(*user)) return absl::OkStatus();
-  const MergedPermissions& held = PermissionsOf(who.username, *user);
-  const RangeSet& ranges = access == Access::kRead ? held.reads : held.writes;
-  return ranges.Covers(range) ? absl::OkStatus() : ApiError(ErrorId::kPermissionDenied);
+  const auto user = users_.find(who.username);
+  if (user == users_.end()) return ApiError(ErrorId::kPermissionDenied);
+  const bool may = IsRoot(user->second.record) || Permits(RolesOf(user->second), access, range);
+  return may ? absl::OkStatus() : ApiError(ErrorId::kPermissionDenied);
 }
 
 absl::StatusOr<std::vector<mvcc::KeySpan>> AuthStore::ReadableParts(const AuthInfo& who,
                                                                     const mvcc::KeySpan& span) {
   const absl::Status all = CheckPermission(who, Access::kRead, {{}, kToTheEnd});
   if (all.ok()) return std::vector{span};
-  const authpb::User* user = FindUser(who.username);
-  if (!absl::IsPermissionDenied(all) || user == nullptr) return all;
-  std::vector<mvcc::KeySpan> parts = PermissionsOf(who.username, *user).reads.PartsOf(span);
+  const auto user = users_.find(who.username);
+  if (!absl::IsPermissionDenied(all) || user == users_.end()) return all;
+  std::vector<mvcc::KeySpan> parts = PermittedParts(RolesOf(user->second), Access::kRead, span);
   if (parts.empty()) return all;
   return parts;
 }
@@ -394,34 +394,54 @@ bool AuthStore::MayEverything(const AuthInfo& who) const {
 
 const authpb::User* AuthStore::FindUser(std::string_view name) const {
   auto found = users_.find(name);
-  return found == users_.end() ? nullptr : &found->second;
+  return found == users_.end() ? nullptr : &found->second.record;
 }
 
 bool AuthStore::IsRoot(const authpb::User& user) const {
   return std::find(user.roles().begin(), user.roles().end(), kRootRole) != user.roles().end();
 }
 
-const MergedPermissions& AuthStore::PermissionsOf(std::string_view name,
-                                                  const authpb::User& user) {
-  if (const auto known = cache_.find(Abseil(name)); known != cache_.end()) return known->second;
-  MergedPermissions merged;
-  for (const std::string& role : user.roles()) {
-    auto found = roles_.find(role);
-    if (found == roles_.end()) continue;
-    for (const authpb::Permission& permission : found->second.keypermission()) {
-      merged.Add(permission);
-    }
+RoleIndexes AuthStore::RolesOf(User& user) {
+  if (std::exchange(user.roles_revision, revision_) == revision_) return user.roles;
+  user.roles.clear();
+  user.roles.reserve(static_cast<size_t>(user.record.roles_size()));
+  for (const std::string& name : user.record.roles()) {
+    const auto role = roles_.find(name);
+    if (role != roles_.end()) user.roles.push_back(&role->second.index);
   }
-  merged.Merge();
-  return cache_.emplace(name, std::move(merged)).first->second;
+  return user.roles;
 }
 
-void AuthStore::WriteUser(std::string_view name, mvcc::Batch& batch) const {
-  batch.Put(Bucket::kAuthUsers, name, users_.find(name)->second.SerializeAsString());
+void AuthStore::Refresh(User& user) {
+  uint64_t bytes = kMapNodeBytes + sizeof(User) + 2 * StringBytes(user.record.name()) +
+                   StringBytes(user.record.password());
+  for (const std::string& role : user.record.roles()) {
+    bytes += StringBytes(role) + 2 * sizeof(void*);
+  }
+  record_bytes_ += bytes - std::exchange(user.bytes, bytes);
 }
 
-void AuthStore::WriteRole(std::string_view name, mvcc::Batch& batch) const {
-  batch.Put(Bucket::kAuthRoles, name, roles_.find(name)->second.SerializeAsString());
+void AuthStore::Refresh(Role& role) {
+  role.index = RoleIndex(role.record);
+  uint64_t bytes =
+      kMapNodeBytes + sizeof(Role) + 2 * StringBytes(role.record.name()) + role.index.bytes();
+  for (const authpb::Permission& permission : role.record.keypermission()) {
+    bytes += sizeof(permission) + 2 * sizeof(void*) + StringBytes(permission.key()) +
+             StringBytes(permission.range_end());
+  }
+  record_bytes_ += bytes - std::exchange(role.bytes, bytes);
+}
+
+void AuthStore::WriteUser(std::string_view name, mvcc::Batch& batch) {
+  User& user = users_.find(name)->second;
+  Refresh(user);
+  batch.Put(Bucket::kAuthUsers, name, user.record.SerializeAsString());
+}
+
+void AuthStore::WriteRole(std::string_view name, mvcc::Batch& batch) {
+  Role& role = roles_.find(name)->second;
+  Refresh(role);
+  batch.Put(Bucket::kAuthRoles, name, role.record.SerializeAsString());
 }
 
 void AuthStore::NextRevision(mvcc::Batch& batch) {

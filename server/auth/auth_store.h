@@ -24,7 +24,7 @@
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
 #include "proto/auth.pb.h"
-#include "server/auth/permission_cache.h"
+#include "server/auth/role_index.h"
 #include "server/auth/token_provider.h"
 
 namespace etcdd::auth {
@@ -33,8 +33,6 @@ inline constexpr std::string_view kRootUser = "root";
 inline constexpr std::string_view kRootRole = "root";
 // A store in which nothing was ever changed.
 inline constexpr uint64_t kFirstAuthRevision = 1;
-
-enum class Access { kRead, kWrite };
 
 struct NewUser {
   std::string_view name;
@@ -57,6 +55,8 @@ class AuthStore {
   // Grows with every change, also with Enable, which the revision does not count.
   uint64_t changes() const { return 2 * revision_ + (enabled_ ? 1 : 0); }
   TokenProvider& tokens() { return *tokens_; }
+  // The approximate memory of users, roles and tokens.
+  uint64_t bytes() const { return record_bytes_ + tokens_->bytes(); }
 
   // --- Applied entries ---
 
@@ -143,14 +143,29 @@ class AuthStore {
   }
 
  private:
-  using Users = std::map<std::string, authpb::User, std::less<>>;
-  using Roles = std::map<std::string, authpb::Role, std::less<>>;
+  struct User {
+    authpb::User record;
+    uint64_t bytes = 0;  // its part of record_bytes_
+    // Valid only while `roles_revision` is the store's revision.
+    std::vector<const RoleIndex*> roles;
+    uint64_t roles_revision = 0;
+  };
+  struct Role {
+    authpb::Role record;
+    uint64_t bytes = 0;  // its part of record_bytes_
+    RoleIndex index;
+  };
+  using Users = std::map<std::string, User, std::less<>>;
+  using Roles = std::map<std::string, Role, std::less<>>;
 
   const authpb::User* FindUser(std::string_view name) const;
   bool IsRoot(const authpb::User& user) const;
-  const MergedPermissions& PermissionsOf(std::string_view name, const authpb::User& user);
-  void WriteUser(std::string_view name, mvcc::Batch& batch) const;
-  void WriteRole(std::string_view name, mvcc::Batch& batch) const;
+  RoleIndexes RolesOf(User& user);
+  // Both update what is derived from a record, after it was loaded or changed.
+  void Refresh(User& user);
+  void Refresh(Role& role);
+  void WriteUser(std::string_view name, mvcc::Batch& batch);
+  void WriteRole(std::string_view name, mvcc::Batch& batch);
   void NextRevision(mvcc::Batch& batch);
 
   TokenProvider* const tokens_;
@@ -158,7 +173,7 @@ class AuthStore {
   uint64_t revision_ = kFirstAuthRevision;
   Users users_;
   Roles roles_;
-  PermissionCache cache_;
+  uint64_t record_bytes_ = 0;
 };
 
 }  // namespace etcdd::auth

@@ -75,16 +75,25 @@ std::optional<AuthInfo> JwtTokens::Check(std::string_view token, uint64_t) {
   if (known == verified_.end()) {
     auto claims = Verify(token);
     if (!claims) return std::nullopt;
-    if (verified_.size() >= kVerifiedJwtsMax) verified_.clear();
+    if (verified_.size() >= kVerifiedJwtsMax || verified_bytes_ >= kVerifiedJwtBytesMax) {
+      verified_.clear();
+      verified_bytes_ = 0;
+    }
+    verified_bytes_ += token.size() + claims->info.username.size();
     known = verified_.emplace(key, *std::move(claims)).first;
   }
   const absl::Time now = clock_.Wall();
   if (now < known->second.not_before) return std::nullopt;
   if (now >= known->second.expires) {
+    verified_bytes_ -= token.size() + known->second.info.username.size();
     verified_.erase(known);
     return std::nullopt;
   }
   return known->second.info;
+}
+
+uint64_t JwtTokens::bytes() const {
+  return verified_bytes_ + verified_.capacity() * (sizeof(std::string) + sizeof(Claims));
 }
 
 std::optional<JwtTokens::Claims> JwtTokens::Verify(std::string_view token) const {

@@ -21,6 +21,7 @@ inline constexpr absl::Duration kJwtTtlDefault = absl::Minutes(5);
 inline constexpr size_t kJwtBytesMax = 16384;
 // Tokens whose signature was found right and need not be verified again with the next request.
 inline constexpr size_t kVerifiedJwtsMax = 4096;
+inline constexpr size_t kVerifiedJwtBytesMax = 4 << 20;  // their texts and user names
 
 class JwtTokens final : public TokenProvider {
  public:
@@ -36,6 +37,7 @@ class JwtTokens final : public TokenProvider {
   // The stamp in a token makes it old.
   void InvalidateUser(std::string_view) override {}
   void InvalidateAll() override {}
+  uint64_t bytes() const override;
 
  private:
   struct Claims {
@@ -51,6 +53,7 @@ class JwtTokens final : public TokenProvider {
   const std::unique_ptr<JwtSignature> signature_;
   const absl::Duration ttl_;
   absl::flat_hash_map<std::string, Claims> verified_;
+  size_t verified_bytes_ = 0;  // their texts and user names
 };
 
 }  // namespace etcdd::auth

@@ -5,8 +5,12 @@
 // on the wire can use it.
 
 #include <list>
+#include <map>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
+#include "absl/container/inlined_vector.h"
+#include "absl/hash/hash.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "server/auth/token_provider.h"
@@ -17,7 +21,8 @@ namespace etcdd::auth {
 
 inline constexpr absl::Duration kSimpleTokenTtlDefault = absl::Minutes(5);
 inline constexpr size_t kSimpleTokenLetters = 16;
-// A flood of logins does not fill the memory: beyond this the token unused for longest ends early.
+// Beyond this, the user with the most tokens loses the least recently used one. So a flood of
+// logins neither fills the memory nor ends the tokens of other users.
 inline constexpr size_t kSimpleTokensMax = 200'000;
 
 class SimpleTokens final : public TokenProvider {
@@ -34,26 +39,50 @@ class SimpleTokens final : public TokenProvider {
   uint64_t IndexToWaitFor(std::string_view token) const override;
   void InvalidateUser(std::string_view username) override;
   void InvalidateAll() override;
+  uint64_t bytes() const override;
+  void DropExpired() override;
 
-  size_t size() const { return by_use_.size(); }
+  size_t size() const { return by_text_.size(); }
 
  private:
+  struct User;
+  using Users = std::list<User>;  // the least recently active one is first
   struct Token {
-    std::string text;
-    std::string username;
-    absl::Duration last_use;  // on Clock::Monotonic()
+    absl::InlinedVector<char, 40> text;  // holds the letters and any index without an allocation
+    Users::iterator user;
+    int64_t last_use_ns = 0;  // on Clock::Monotonic()
   };
-  using Tokens = std::list<Token>;
+  using Tokens = std::list<Token>;  // the least recently used one is first
+  struct User {
+    std::string name;
+    Tokens tokens;
+  };
+  // Hashes and compares tokens by their text.
+  struct ByText {
+    using is_transparent = void;
+    static absl::string_view Text(absl::string_view text) { return text; }
+    static absl::string_view Text(Tokens::iterator token) {
+      return {token->text.data(), token->text.size()};
+    }
+    size_t operator()(const auto& token) const { return absl::HashOf(Text(token)); }
+    bool operator()(const auto& a, const auto& b) const { return Text(a) == Text(b); }
+  };
 
+  absl::Duration ExpiryOf(const Token& token) const;
+  Users::iterator FindOrAddUser(std::string_view name);
+  // Moves the user to the end of its group in by_count_, or forgets it if it has no token.
+  void Regroup(Users::iterator user, size_t former_count);
   void Erase(Tokens::iterator token);
-  void DropExpired();
 
   const base::Clock& clock_;
   base::Random& random_;
   const absl::Duration ttl_;
   const size_t tokens_max_;
-  Tokens by_use_;  // the one unused for longest is first, which is also the first to expire
-  absl::flat_hash_map<absl::string_view, Tokens::iterator> by_text_;  // views into by_use_
+  std::map<size_t, Users> by_count_;  // by the number of their tokens; no group is empty
+  absl::flat_hash_map<absl::string_view, Users::iterator> by_name_;
+  absl::flat_hash_set<Tokens::iterator, ByText, ByText> by_text_;
+  uint64_t name_bytes_ = 0;
+  absl::Duration next_drop_;  // DropExpired does nothing before this time
 };
 
 }  // namespace etcdd::auth

@@ -52,6 +52,11 @@ class TokenProvider {
   virtual void InvalidateUser(std::string_view username) = 0;
   // Auth was switched off.
   virtual void InvalidateAll() = 0;
+
+  // The approximate memory of the tokens that this member remembers.
+  virtual uint64_t bytes() const { return 0; }
+  // May free the memory of expired tokens. Cheap enough to call often.
+  virtual void DropExpired() {}
 };
 
 // --auth-token= (empty): nobody gets a token; users are known by their certificates.

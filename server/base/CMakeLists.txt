@@ -7,7 +7,6 @@ etcdd_library(
     check.cc
     client_memory.cc
     clock.cc
-    condition.cc
     crc32c.cc
     disk/directories.cc
     disk/files.cc
@@ -35,6 +34,7 @@ etcdd_library(
     threads/pausable_work.cc
     threads/thread_pool.cc
     threads/thread_strand.cc
+    log/log_sampler.cc
   HEADERS
     abseil.h
     api_error.h
@@ -57,8 +57,10 @@ etcdd_library(
     lifetime.h
     log.h
     log/journal.h
+    log/log_outputs.h
     log/log_queue.h
     log/log_rotation.h
+    log/log_sampler.h
     log/quiet_thread.h
     log/repeated_lines.h
     memory_account.h
@@ -74,7 +76,7 @@ etcdd_library(
     text/json_string.h
     text/kernel_files.h
     text/pem.h
-    text/percent.h
+    text/percent.h text/shell_word.h
     text/typed_text.h
     text/utf8.h
     threads/arenas.h

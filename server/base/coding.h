@@ -47,7 +47,8 @@ inline void AppendVarint(uint64_t value, std::string* out) {
   out->append(buffer, size);
 }
 // Takes a varint off the front of `in`; nullopt when malformed (then `in` is unspecified).
-inline std::optional<uint64_t> TakeVarint(std::string_view* in) {
+// Always inlined: g++ returns the optional through the stack, which costs more than the parsing.
+[[gnu::always_inline]] inline std::optional<uint64_t> TakeVarint(std::string_view* in) {
   uint64_t value = 0;
   for (size_t i = 0; i < in->size() && i < 10; ++i) {
     const auto byte = static_cast<uint8_t>((*in)[i]);

@@ -6,23 +6,23 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 #include <vector>
-
-#include "absl/types/span.h"
 
 namespace etcdd::base {
 
 // Causes come before their effects, and both before what does no harm yet.
+// server/health/condition_texts.cc has a text for each kind, in this order.
 enum class ConditionKind : uint8_t {
   kCorruptionAlarm,
   kCertificateExpired,
   kDiskStalled,
+  kDiskFull,
   kAuditLogRefusesRequests,
   kKeyMemoryFull,
   kNoSpaceAlarm,
   kTwoClusters,
   kOtherCluster,
+  kStandbyCorrupt,
   kMemberUnreachable,
   kEndpointUnreachable,
   kPeerLinkDown,
@@ -33,6 +33,7 @@ enum class ConditionKind : uint8_t {
   kClientMemoryFull,
   kTooManyConnections,
   kDiskSlow,
+  kPutsSlowed,
   kMemberBehind,
   kLearnerWaits,
   kRequestsTimeOut,
@@ -57,6 +58,7 @@ enum class ConditionKind : uint8_t {
   kSettingsDiffer,
   kStandbyVotes,
   kCannotRejoin,
+  kSettingsFileChanged,
   kPeerPortOpen,
   kForceFlagSet,
   kOtherData,
@@ -71,19 +73,5 @@ struct Condition {
 };
 
 using Conditions = std::vector<Condition>;
-
-// What the operator is told about a kind.
-struct ConditionText {
-  // The numbers are those of proto/overview.proto.
-  enum class Severity : uint8_t { kUnknown, kWarning, kCritical };
-
-  std::string_view name;
-  Severity severity;
-  std::string_view cause;
-  std::string_view remedy;
-};
-
-// In the order of the kinds.
-absl::Span<const ConditionText> ConditionTexts();
 
 }  // namespace etcdd::base

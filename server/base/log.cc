@@ -1,6 +1,7 @@
 #include "server/base/log.h"
 
 #include <spdlog/sinks/basic_file_sink.h>
+#include <sys/stat.h>
 
 #include <array>
 #include <atomic>
@@ -12,14 +13,19 @@
 #include <exception>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
 #include "absl/time/clock.h"
+#include "server/base/clock.h"
 #include "server/base/log/journal.h"
+#include "server/base/log/log_outputs.h"
 #include "server/base/log/log_queue.h"
 #include "server/base/log/log_rotation.h"
+#include "server/base/log/log_sampler.h"
 #include "server/base/log/quiet_thread.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/json_string.h"
@@ -28,6 +34,11 @@
 namespace etcdd::base {
 namespace {
 
+// Clients choose names and keys, and may send megabytes of them.
+constexpr size_t kLoggedNameBytesMax = 256;
+constexpr size_t kLoggedTextBytesMax = 4 << 10;
+constexpr size_t kLoggedListBytesMax = 8 << 10;  // no further element begins after so many
+
 std::atomic<LogLevel> level_min{LogLevel::kInfo};
 std::atomic<LogFormat> format_now{LogFormat::kJson};
 
@@ -35,6 +46,25 @@ std::string_view LevelText(LogLevel level) {
   static constexpr std::array kTexts = {"debug", "info", "warn", "error", "panic", "fatal"};
   static_assert(kTexts.size() == static_cast<size_t>(LogLevel::kFatal) + 1);
   return kTexts.at(static_cast<size_t>(level));
+}
+
+// Never destroyed: static objects may log while the process ends.
+const Clock& LogClock() {
+  static const auto* const clock = NewSystemClock().release();
+  return *clock;
+}
+
+// Cuts out the middle of a long text, because an error ends with its cause or remedy.
+std::string CutForLog(std::string_view text, size_t bytes_max) {
+  if (text.size() <= bytes_max) return std::string(text);
+  const auto character_start = [text](size_t at) {
+    for (int i = 0; i < 3 && (text[at] & 0xc0) == 0x80; ++i) --at;
+    return at;
+  };
+  std::string cut(text.substr(0, character_start(bytes_max / 2)));
+  absl::StrAppend(&cut, "...(", text.size(), " bytes in all)...");
+  cut.append(text.substr(character_start(text.size() - bytes_max / 2)));
+  return cut;
 }
 
 // etcd's log writes U+FFFD as an escape.
@@ -62,16 +92,24 @@ void AppendDouble(double value, std::string* out) {
 struct AppendValue {
   std::string* out;
   std::string_view comma;
-  void operator()(const std::string& value) const { AppendString(value, out); }
+  size_t bytes_max;
+  void operator()(const std::string& value) const {
+    AppendString(CutForLog(value, bytes_max), out);
+  }
   void operator()(int64_t value) const { absl::StrAppend(out, value); }
   void operator()(uint64_t value) const { absl::StrAppend(out, value); }
   void operator()(double value) const { AppendDouble(value, out); }
   void operator()(bool value) const { out->append(value ? "true" : "false"); }
   void operator()(const std::vector<std::string>& values) const {
     out->push_back('[');
+    const size_t begin = out->size();
     for (size_t i = 0; i < values.size(); ++i) {
       if (i > 0) out->append(comma);
-      AppendString(values[i], out);
+      if (out->size() - begin > kLoggedListBytesMax) {
+        AppendString(absl::StrCat("...(", values.size() - i, " more)"), out);
+        break;
+      }
+      (*this)(values[i]);
     }
     out->push_back(']');
   }
@@ -81,7 +119,9 @@ void AppendField(const LogField& field, std::string_view comma, std::string_view
                  std::string* out) {
   AppendString(field.key, out);
   out->append(colon);
-  std::visit(AppendValue{out, comma}, field.value);
+  const bool is_name = field.key == "user" || field.key == "name" || field.key.ends_with("-name");
+  std::visit(AppendValue{out, comma, is_name ? kLoggedNameBytesMax : kLoggedTextBytesMax},
+             field.value);
 }
 
 // "dir/file.cc" of a path.
@@ -119,8 +159,24 @@ std::vector<LogOutput>& Outputs() {
   return *outputs;
 }
 
-// Appends to the file. The library makes it, and its directories, when they are absent.
-absl::StatusOr<LogOutput> FileOutput(const std::string& path) {
+// Rotation must not rename a device, a pipe, or a link to an open stream.
+bool CanRotate(const std::string& path) {
+  if (path == "/dev/stdout" || path == "/dev/stderr") return false;
+  struct stat found {};
+  return stat(path.c_str(), &found) != 0 || S_ISREG(found.st_mode);
+}
+
+// Appends to the file. Creates it and its directories when they are absent.
+absl::StatusOr<LogOutput> FileOutput(const std::string& path,
+                                     const std::optional<LogRotation>& rotation) {
+  if (rotation.has_value() && CanRotate(path)) {
+    // As the outputs themselves, for the whole life of the process.
+    static auto* const fs = NewPosixFileSystem().release();
+    static auto* const background = NewThreadStrand("etcdd-logfiles").release();
+    ETCDD_ASSIGN_OR_RETURN(std::shared_ptr<RotatingLogFile> file,
+                           RotatingLogFile::Open({fs, &LogClock(), background}, path, *rotation));
+    return LogOutput([file](LogLevel, std::string_view line) { file->Write(line); });
+  }
   std::shared_ptr<spdlog::sinks::basic_file_sink_mt> file;
   try {  // the library's exceptions end here
     file = std::make_shared<spdlog::sinks::basic_file_sink_mt>(path);
@@ -191,9 +247,10 @@ std::string FormatLine(LogLevel level, std::string_view logger, const char* file
                        std::string_view msg, std::initializer_list<LogField> fields) {
   std::string caller(ShortPath(file));
   absl::StrAppend(&caller, ":", line);
+  const std::string message = CutForLog(msg, kLoggedTextBytesMax);
   return format_now.load(std::memory_order_relaxed) == LogFormat::kJson
-             ? JsonLine(level, logger, caller, msg, fields)
-             : ConsoleLine(level, logger, caller, msg, fields);
+             ? JsonLine(level, logger, caller, message, fields)
+             : ConsoleLine(level, logger, caller, message, fields);
 }
 
 // One for each output, or none. Never destroyed, as the logger.
@@ -266,15 +323,20 @@ bool LogEnabled(LogLevel level) {
 void SetLogFormat(LogFormat format) { format_now.store(format, std::memory_order_relaxed); }
 
 absl::Status SetLogOutputs(const std::vector<std::string>& outputs) {
+  return SetLogOutputs(outputs, std::nullopt);
+}
+
+absl::Status SetLogOutputs(const std::vector<std::string>& outputs,
+                           const std::optional<LogRotation>& rotation) {
   if (outputs.empty()) return absl::InvalidArgumentError("no log output given");
   std::vector<LogOutput> opened;
   bool silent = false;
-  for (const std::string& output : outputs) {
+  for (const std::string& output : std::set<std::string>(outputs.begin(), outputs.end())) {
     if (output == "default" && outputs.size() > 1) {
       return absl::InvalidArgumentError("log output \"default\" cannot be combined with others");
     }
     if (output == "/dev/null") {
-      silent = true;
+      silent = !rotation.has_value();  // as in etcd
     } else if (output == "default" || output == "stderr") {
       opened.push_back(StreamOutput(stderr));
     } else if (output == "systemd/journal") {
@@ -282,7 +344,7 @@ absl::Status SetLogOutputs(const std::vector<std::string>& outputs) {
     } else if (output == "stdout") {
       opened.push_back(StreamOutput(stdout));
     } else {
-      ETCDD_ASSIGN_OR_RETURN(opened.emplace_back(), FileOutput(output));
+      ETCDD_ASSIGN_OR_RETURN(opened.emplace_back(), FileOutput(output, rotation));
     }
   }
   if (silent) opened.clear();
@@ -290,20 +352,19 @@ absl::Status SetLogOutputs(const std::vector<std::string>& outputs) {
   return absl::OkStatus();
 }
 
-absl::Status SetRotatingLogOutput(const std::string& path, const LogRotation& rotation) {
-  // As the outputs themselves, for the whole life of the process.
-  static auto* const fs = NewPosixFileSystem().release();
-  static auto* const clock = NewSystemClock().release();
-  static auto* const background = NewThreadStrand("etcdd-logfiles").release();
-  ETCDD_ASSIGN_OR_RETURN(std::shared_ptr<RotatingLogFile> file,
-                         RotatingLogFile::Open({fs, clock, background}, path, rotation));
-  Outputs() = {[file](LogLevel, std::string_view line) { file->Write(line); }};
-  return absl::OkStatus();
+bool AdmitLogLine(LogLevel level, std::string_view msg) {
+  static auto* const sampler = new LogSampler();
+  if (!LogEnabled(level)) return false;
+  return Queues().empty() || sampler->Admit(level, msg, LogClock().Monotonic());
 }
 
 void Log(LogLevel level, std::string_view logger, const char* file, int line, std::string_view msg,
          std::initializer_list<LogField> fields) {
-  if (!LogEnabled(level)) return;
+  if (AdmitLogLine(level, msg)) LogAdmitted(level, logger, file, line, msg, fields);
+}
+
+void LogAdmitted(LogLevel level, std::string_view logger, const char* file, int line,
+                 std::string_view msg, std::initializer_list<LogField> fields) {
   const std::string text = FormatLine(level, logger, file, line, msg, fields);
   if (Queues().empty()) {
     for (const LogOutput& output : Outputs()) WriteLine(output, level, text);

@@ -4,21 +4,20 @@ etcdd_library(
     backend_dir.cc
     config.cc
     data_dir.cc
-    own_dir.cc
     peer_secrets.cc
     resolve.cc
     url.cc
+    weak_secrets.cc
   HEADERS
-    aside_dir.h
     backend_dir.h
     config.h
     data_dir.h
-    own_dir.h
     peer_secrets.h
     resolve.h
     timeouts.h
     url.h
     version.h
+    weak_secrets.h
   DEPENDS
     absl::status
     absl::statusor

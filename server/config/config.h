@@ -20,6 +20,7 @@
 #include "server/base/log/log_rotation.h"
 #include "server/config/timeouts.h"
 #include "server/config/url.h"
+#include "server/datadir/file_names.h"
 
 namespace etcdd::server {
 
@@ -122,6 +123,16 @@ struct TracingConfig {
 // How many entries stay behind a snapshot at least, by Config::snapshot_catchup_entries.
 inline uint64_t CatchUpEntries(uint64_t given) { return given > 0 ? given : 5000; }
 
+// What the files that a member's settings name hold at one moment.
+struct SettingsFiles {
+  // By flag, the content in use that all members should have alike. It includes secrets.
+  std::map<std::string, std::string> shared;
+  // One sentence for each file that differs from what the member uses.
+  std::vector<std::string> changes;
+  // An error: the next start would not find the secrets in use in their files.
+  absl::Status secrets;
+};
+
 struct Config {
   // --- the member
   std::string name = "default";
@@ -205,7 +216,7 @@ struct Config {
   std::vector<Url> advertise_client_urls = {DefaultUrl(2379)};
   std::vector<InitialMember> initial_cluster = {{"default", {DefaultUrl(2380)}}};  // by name
   std::string initial_cluster_state = "new";
-  std::string initial_cluster_token = "etcd-cluster";
+  std::string initial_cluster_token = kEtcdClusterName;
   std::string join_secret;  // the content of --join-secret-file; empty: none
   DiscoveryConfig discovery;
   // How long a connection to or from a peer may be silent, or take nothing.
@@ -238,8 +249,8 @@ struct Config {
   FeatureGates features;
   // The flags that members compare with each other, such as "--max-txn-ops". They hold no secret.
   std::map<std::string, std::string> shared_settings;
-  // Blocks. An error: the next start would not find the secrets in use in their files.
-  std::function<absl::Status()> check_secret_files = absl::OkStatus;
+  // Blocks, and is thread-safe.
+  std::function<SettingsFiles()> read_settings_files = [] { return SettingsFiles(); };
 
   // Raft ticks (heartbeats) until an election starts, at least 5 in a valid config.
   int ElectionTicks() const;

@@ -9,9 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "server/base/status_macros.h"
-#include "server/config/aside_dir.h"
 #include "server/config/backend_dir.h"
 #include "server/config/version.h"
+#include "server/datadir/file_names.h"
 
 namespace etcdd::server {
 namespace {
@@ -101,12 +101,12 @@ std::string DataDir::WalDir() const {
   return dedicated_wal_dir_.empty() ? JoinPath(MemberDir(), "wal") : dedicated_wal_dir_;
 }
 std::string DataDir::SnapDir() const { return JoinPath(MemberDir(), "snap"); }
-std::string DataDir::WalEndFile() const { return JoinPath(SnapDir(), "wal-end"); }
+std::string DataDir::WalEndFile() const { return JoinPath(SnapDir(), kWalEndName); }
 std::string DataDir::BackendDir() const { return BackendDirPath(SnapDir(), 0); }
-std::string DataDir::LockFile() const { return JoinPath(MemberDir(), "etcdd.lock"); }
-std::string DataDir::VersionFile() const { return JoinPath(MemberDir(), "etcdd.version"); }
-std::string DataDir::EtcdClusterFile() const { return JoinPath(MemberDir(), "etcd-cluster"); }
-std::string DataDir::EtcdLogEndFile() const { return JoinPath(MemberDir(), "etcd-log-end"); }
+std::string DataDir::LockFile() const { return JoinPath(MemberDir(), kLockFileName); }
+std::string DataDir::VersionFile() const { return JoinPath(MemberDir(), kVersionFileName); }
+std::string DataDir::EtcdClusterFile() const { return JoinPath(MemberDir(), kEtcdClusterName); }
+std::string DataDir::EtcdLogEndFile() const { return JoinPath(MemberDir(), kEtcdLogEndName); }
 std::string DataDir::EtcdDbFile() const { return JoinPath(SnapDir(), "db"); }
 
 absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataDir& dir) {
@@ -121,6 +121,7 @@ absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataD
     if (name == "member" || name == "proxy" || name == kKeptMemberName) continue;
     if (name == kBackupScratchName || name == kRemovedMemberName) continue;
     if (name == "fixtures" || name.starts_with(kReplacedMemberPrefix)) continue;
+    if (name.starts_with(kUnusedMemberPrefix)) continue;
     findings.unknown_names.push_back(name);
   }
   const bool member = absl::c_linear_search(names, "member");

@@ -1,17 +1,7 @@
 #pragma once
 
 // Where a member keeps its files: every path in one place, and the question what a directory holds
-// before anything in it is touched.
-//
-//   <data-dir>/member/etcdd.version   which program and format (JSON); written first
-//   <data-dir>/member/etcdd.lock      locked while a member runs
-//   <data-dir>/member/etcd-cluster    there while the cluster lives by an older etcd's rules
-//   <data-dir>/member/etcd-log-end    up to which entry etcd wrote the log, if it did
-//   <data-dir>/member/wal/            write-ahead log, or --wal-dir
-//   <data-dir>/member/snap/           raft snapshots (.snap) and received images (.snap.db)
-//   <data-dir>/member/snap/etcdd.db/  the backend (RocksDB), until it is replaced: backend_dir.h
-//   <data-dir>/member/snap/wal-end    how far the WAL is synced: wal/synced_end.h
-//   <data-dir>/member/snap/db/        says that this is no data directory of etcd
+// before anything in it is touched. server/datadir/file_names.h lists the files.
 //
 // etcd keeps a bbolt file at member/snap/db, which tells the two apart. It would make a new one
 // where it is missing, and go on with our log. It cannot open a directory, and tools that copy the
@@ -29,6 +19,7 @@
 #include "absl/status/statusor.h"
 #include "server/base/disk/files.h"
 #include "server/base/file_system.h"
+#include "server/datadir/file_names.h"
 
 namespace etcdd::server {
 
@@ -36,11 +27,6 @@ namespace etcdd::server {
 // A later format must change the backend's format record too: that record decides when the version
 // file is damaged.
 inline constexpr int kDataDirFormat = 1;
-
-// Of the directory that keeps etcd's files after a take-over.
-inline constexpr char kKeptMemberName[] = "member.etcd";
-// Of the directory in which the proof of a backup restores it.
-inline constexpr char kBackupScratchName[] = "backup-scratch";
 
 class DataDir {
  public:
@@ -71,13 +57,13 @@ class DataDir {
 // served from it yet. Its files differ from the cluster's on purpose, so no repair may replace
 // them.
 inline std::string RestoredMarkPath(const DataDir& dir) {
-  return base::JoinPath(dir.SnapDir(), "etcdd.restored");
+  return base::JoinPath(dir.SnapDir(), kRestoredMarkName);
 }
 
 // The empty file that says that etcddutl has not finished filling this member directory. No member
 // starts on it, and the next restore, import or salvage may empty it.
 inline std::string UnfinishedMarkPath(const DataDir& dir) {
-  return base::JoinPath(dir.SnapDir(), "member.unfinished");
+  return base::JoinPath(dir.SnapDir(), kUnfinishedMarkName);
 }
 
 using base::ParentOf;

@@ -413,8 +413,10 @@ std::vector<int64_t> Lessor::InListOrder(std::vector<End> ends) {
 uint64_t Lessor::bytes() const {
   const size_t stale = expiries_.size() - std::min(expiries_.size(), leases_.size());
   const uint64_t detached = hides_changes() ? hidden_->detached_bytes : 0;
-  return leases_.size() * kBytesPerLease + copies_bytes_ + detached + stale * sizeof(Due);
+  return bytes_without_keys() + copies_bytes_ + detached + stale * sizeof(Due);
 }
+
+uint64_t Lessor::bytes_without_keys() const { return leases_.size() * kBytesPerLease; }
 
 LeaseSize Lessor::SizeOf(int64_t id) const {
   if (hides_changes() && hidden_->keys.contains(id)) return hidden_->keys.at(id).shown;

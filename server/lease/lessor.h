@@ -174,6 +174,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   size_t size() const { return leases_.size(); }
   // The memory of all leases with their copies of their keys, about.
   uint64_t bytes() const;
+  uint64_t bytes_without_keys() const;
   // Zero for an unknown lease. It counts keys that are deleted and still attached.
   LeaseSize SizeOf(int64_t id) const;
   // In no order.

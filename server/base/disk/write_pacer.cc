@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
@@ -12,6 +13,7 @@ namespace etcdd::base {
 namespace {
 
 constexpr absl::Duration kWalIdleAfter = absl::Seconds(2);
+constexpr absl::Duration kJobEndsAfter = absl::Milliseconds(250);
 constexpr absl::Duration kSyncJitter = absl::Milliseconds(2);
 // Without this bound, a queue that grows slowly would become the usual time.
 constexpr absl::Duration kNormalSyncMax = absl::Milliseconds(10);
@@ -19,6 +21,10 @@ constexpr int kSyncsInUsualTime = 64;
 // The rate settles where the WAL stalls for the ratio of these two: 0.5 % of the time.
 constexpr absl::Duration kRateHalvingStall = absl::Milliseconds(20);
 constexpr absl::Duration kRateDoublingTime = absl::Seconds(4);
+// A shorter delay adds to the next one.
+constexpr absl::Duration kDelayMin = absl::Milliseconds(1);
+// A busy WAL syncs many steps' worth at once.
+constexpr uint64_t kFreeBytesMax = 8 << 20;
 
 struct ProcessWal {
   const std::unique_ptr<Clock> clock = NewSystemClock();
@@ -57,14 +63,19 @@ WalSyncTimer::~WalSyncTimer() {
   wal.syncs.Add(begin_, wal.clock->Monotonic(), bytes_);
 }
 
-void WritePacer::Wait(uint64_t bytes) {
+void WritePacer::Wait(uint64_t bytes) { absl::SleepFor(DelayAfter(bytes)); }
+
+absl::Duration WritePacer::DelayAfter(uint64_t bytes) {
   step_bytes_ += bytes;
-  if (step_bytes_ < kStepBytes) return;
-  absl::SleepFor(NextDelay(step_bytes_, TheProcessWal().clock->Monotonic(), ProcessWalSyncs()));
-  step_bytes_ = 0;
+  if (step_bytes_ < kStepBytes / 2) return absl::ZeroDuration();
+  const absl::Duration delay = NextDelay(std::exchange(step_bytes_, 0),
+                                         TheProcessWal().clock->Monotonic(), ProcessWalSyncs());
+  return delay < kDelayMin ? absl::ZeroDuration() : delay;
 }
 
 absl::Duration WritePacer::NextDelay(uint64_t bytes, absl::Duration now, const WalSyncs& wal) {
+  // Work that leaves pauses keeps up, so it need not search for the disk's limit.
+  if (now - resumed_ > kJobEndsAfter) *this = {};
   if (!seen_.has_value()) resumed_ = now;
   const WalSyncs before = seen_.value_or(wal);
   seen_ = wal;
@@ -72,7 +83,10 @@ absl::Duration WritePacer::NextDelay(uint64_t bytes, absl::Duration now, const W
   bytes_per_second_ = std::max(kBytesPerSecondMin, bytes_per_second_ * std::exp2(-halvings));
 
   const bool is_idle = now - wal.last_end > kWalIdleAfter;
-  const uint64_t paced_bytes = is_idle ? 0 : bytes - std::min(bytes, wal.bytes - before.bytes);
+  free_bytes_ += wal.bytes - before.bytes;
+  const uint64_t matched_bytes = std::min(bytes, free_bytes_);
+  free_bytes_ = std::min(free_bytes_ - matched_bytes, kFreeBytesMax);
+  const uint64_t paced_bytes = is_idle ? 0 : bytes - matched_bytes;
   const absl::Duration step = absl::Seconds(static_cast<double>(paced_bytes) / bytes_per_second_);
   resumed_ = std::max(now, resumed_ + step);
   // A rate that the job does not reach says nothing about the disk.

@@ -43,21 +43,24 @@ class WalSyncTimer {
   const absl::Duration begin_;
 };
 
-// Paces one job. One thread at a time uses it, and never the loop.
+// Paces one job, or several in a row. One thread at a time uses it, and never the loop.
 class WritePacer {
  public:
   static constexpr double kBytesPerSecondMin = 8 << 20;
-  static constexpr uint64_t kStepBytes = 256 << 10;
+  static constexpr uint64_t kStepBytes = 64 << 10;
 
-  // Counts `bytes` as written. Once they add up to a step, it blocks: for at most their time at
+  // Counts `bytes` as written. About once in a step, it blocks: for at most their time at
   // kBytesPerSecondMin.
   void Wait(uint64_t bytes);
+  // The same, but the caller waits for the returned time.
+  absl::Duration DelayAfter(uint64_t bytes);
   // Returns how long a step blocks at the time `now`. The caller must wait that long.
   absl::Duration NextDelay(uint64_t bytes, absl::Duration now, const WalSyncs& wal);
 
  private:
   double bytes_per_second_ = kBytesPerSecondMin;
   uint64_t step_bytes_ = 0;
+  uint64_t free_bytes_ = 0;       // that the WAL has written, and the job has not matched yet
   std::optional<WalSyncs> seen_;  // at the last step
   absl::Duration resumed_;        // when the last wait ended
 };

@@ -133,6 +133,11 @@ void Tidy(FileSystem& fs, const std::string& path, const LogRotation& rotation, 
   }
 }
 
+absl::StatusOr<std::unique_ptr<File>> OpenLogFile(FileSystem& fs, const std::string& path) {
+  ETCDD_RETURN_IF_ERROR(fs.CreateDirs(PathParts(path).directory));
+  return fs.Open(path, OpenMode::kCreate);
+}
+
 }  // namespace
 
 RotatingLogFile::RotatingLogFile(const Parts& parts, std::string path, const LogRotation& rotation)
@@ -143,7 +148,7 @@ absl::StatusOr<std::unique_ptr<RotatingLogFile>> RotatingLogFile::Open(
   std::unique_ptr<RotatingLogFile> log(new RotatingLogFile(parts, std::move(path), rotation));
   {
     absl::MutexLock lock(&log->mu_);
-    ETCDD_ASSIGN_OR_RETURN(log->file_, parts.fs->Open(log->path_, OpenMode::kCreate));
+    ETCDD_ASSIGN_OR_RETURN(log->file_, OpenLogFile(*parts.fs, log->path_));
     ETCDD_ASSIGN_OR_RETURN(log->size_, log->file_->Size());
   }
   log->TidyLater();
@@ -152,6 +157,7 @@ absl::StatusOr<std::unique_ptr<RotatingLogFile>> RotatingLogFile::Open(
 
 void RotatingLogFile::Write(std::string_view line) {
   absl::MutexLock lock(&mu_);
+  size_ = file_->Size().value_or(size_);  // an operator may have emptied the file
   const uint64_t size = line.size() + 1;
   if (size_ > 0 && size_ + size > rotation_.file_bytes_max) Rotate();
   const std::string_view pieces[] = {line, "\n"};
@@ -161,8 +167,8 @@ void RotatingLogFile::Write(std::string_view line) {
 // Where a step fails, the lines go on into the file there is.
 void RotatingLogFile::Rotate() {
   const std::string old_path = FreeOldPath();
-  if (!parts_.fs->Rename(path_, old_path).ok()) return;
-  absl::StatusOr<std::unique_ptr<File>> fresh = parts_.fs->Open(path_, OpenMode::kTruncate);
+  if (!parts_.fs->Rename(path_, old_path).ok() && parts_.fs->Exists(path_)) return;
+  absl::StatusOr<std::unique_ptr<File>> fresh = OpenLogFile(*parts_.fs, path_);
   if (!fresh.ok()) {
     parts_.fs->Rename(old_path, path_).IgnoreError();
     return;

@@ -70,8 +70,4 @@ absl::StatusOr<std::vector<std::string>> OldLogPaths(FileSystem& fs, const std::
 std::string NextOldLogPath(const std::string& path, const std::vector<std::string>& old_paths,
                            absl::Time now);
 
-// The log goes to this file from now on, and nowhere else. Belongs to SetLogOutputs of log.h. On an
-// error the outputs stay as they were.
-absl::Status SetRotatingLogOutput(const std::string& path, const LogRotation& rotation);
-
 }  // namespace etcdd::base

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <set>
 #include <string>
 #include <vector>
@@ -124,8 +125,27 @@ TEST_F(AuthPermissionTest, AnOldRevisionIsToldFirst) {  // AUTH-045
   EXPECT_TRUE(store_.CheckPermission(store_.RootInfo(), Access::kWrite, {"k"}).ok());  // AUTH-061
 }
 
-// Random sets of ranges against the set of all keys, one letter each, that they hold.
-TEST(RangeSet, AgreesWithANaiveSet) {
+TEST_F(AuthPermissionTest, UsersShareTheMemoryOfTheirRoles) {
+  const uint64_t empty = store_.bytes();
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_TRUE(Grant(i % 2 == 0 ? "one" : "two", {std::string(200, static_cast<char>(i))}).ok());
+  }
+  const uint64_t with_roles = store_.bytes();
+  EXPECT_GT(with_roles, empty + 20'000);
+  ASSERT_TRUE(UserAdd("bob").ok());
+  for (const char* role : {"one", "two"}) ASSERT_TRUE(GrantRole("bob", role).ok());
+  EXPECT_TRUE(Read("bob", {std::string(200, 'a')}).ok());
+  EXPECT_GT(store_.bytes(), with_roles);
+  EXPECT_LT(store_.bytes(), with_roles + 1000);
+
+  Disable();
+  for (const char* role : {"one", "two"}) ASSERT_TRUE(RoleDelete(role).ok());
+  for (const char* user : {"alice", "bob", "root"}) ASSERT_TRUE(UserDelete(user).ok());
+  EXPECT_EQ(store_.bytes(), tokens_.bytes());
+}
+
+// Random ranges of three roles against the set of all keys, one letter each, that they hold.
+TEST(RoleIndex, AgreesWithANaiveSet) {
   auto random = base::NewSeededRandom(20261124);
   const auto key = [&] { return std::string(1, static_cast<char>('a' + random->Uniform(8))); };
   const auto range_end = [&](const std::string& from) -> std::string {
@@ -150,21 +170,31 @@ TEST(RangeSet, AgreesWithANaiveSet) {
   };
   int covered = 0;
   for (int round = 0; round < 2000; ++round) {
-    RangeSet set;
+    std::vector<authpb::Role> records(3);
     std::set<std::string> held;
-    for (uint64_t i = random->Uniform(5); i > 0; --i) {
+    for (uint64_t i = random->Uniform(8); i > 0; --i) {
       const std::string from = key();
       const std::string end = range_end(from);
-      set.Add({from, end});
+      authpb::Permission* permission = records[random->Uniform(3)].add_keypermission();
+      permission->set_key(from);
+      permission->set_range_end(end);
       held.merge(points(from, end));
     }
-    set.Merge();
+    const std::vector<RoleIndex> indexes(records.begin(), records.end());
+    const std::vector<const RoleIndex*> roles = {&indexes[0], &indexes[1], &indexes[2]};
     for (int question = 0; question < 10; ++question) {
       const std::string from = key();
       const std::string end = range_end(from);
       const std::set<std::string> asked = points(from, end);
       const bool expected = std::includes(held.begin(), held.end(), asked.begin(), asked.end());
-      ASSERT_EQ(set.Covers({from, end}), expected) << round << " " << from << " " << end;
+      ASSERT_EQ(Permits(roles, Access::kRead, {from, end}), expected) << round;
+      const mvcc::KeySpan span = mvcc::KeySpan::OfRange(from, end);
+      const std::vector<mvcc::KeySpan> parts = PermittedParts(roles, Access::kRead, span);
+      ASSERT_EQ(parts == std::vector{span}, expected) << round;
+      for (const std::string& point : asked) {
+        const auto holds = [&point](const mvcc::KeySpan& part) { return part.Contains(point); };
+        ASSERT_EQ(std::ranges::any_of(parts, holds), held.contains(point)) << round;
+      }
       covered += expected ? 1 : 0;
     }
   }

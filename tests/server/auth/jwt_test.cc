@@ -92,6 +92,16 @@ class JwtTest : public ::testing::Test {
   const AuthInfo alice_{"alice", 7};
 };
 
+TEST_F(JwtTest, LongTokensTakeBoundedMemory) {
+  const auto tokens = Tokens("HS256", KeysFor("HS256"));
+  const std::string name(10'000, 'n');
+  for (uint64_t revision = 1; revision < 220; ++revision) {
+    ASSERT_TRUE(tokens->Check(*tokens->Sign({name, revision}), revision).has_value());
+    ASSERT_GT(tokens->bytes(), 2 * name.size());
+    ASSERT_LT(tokens->bytes(), kVerifiedJwtBytesMax + 100'000);
+  }
+}
+
 TEST_F(JwtTest, EveryMethodSignsAndVerifies) {  // AUTH-043
   for (const char* method : kMethods) {
     auto tokens = Tokens(method);

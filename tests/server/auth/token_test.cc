@@ -83,6 +83,36 @@ TEST_F(SimpleTokensTest, AFloodEndsTheOneUnusedForLongest) {
   EXPECT_TRUE(Known(third));
 }
 
+TEST_F(SimpleTokensTest, AFloodEndsNoTokenOfAnotherUser) {
+  const std::string quiet = Login("quiet");
+  for (int i = 0; i < 10; ++i) Login("careless");
+  const std::string latest = Login("careless");
+  const std::string newcomer = Login("newcomer");
+  EXPECT_EQ(tokens_.size(), 3u);
+  for (const std::string& token : {quiet, latest, newcomer}) EXPECT_TRUE(Known(token));
+}
+
+TEST_F(SimpleTokensTest, ExpireBeforeTheirMemoryIsFreed) {
+  const std::string first = Login("alice");
+  clock_.AdvanceBy(absl::Milliseconds(1));
+  const std::string second = Login("alice");
+  clock_.AdvanceBy(kTtl - absl::Milliseconds(1));
+  EXPECT_FALSE(Known(first));
+  clock_.AdvanceBy(absl::Milliseconds(1));
+  EXPECT_FALSE(Known(second));
+}
+
+TEST_F(SimpleTokensTest, ShareTheNameAndFreeTheirMemory) {
+  SimpleTokens tokens(clock_, *random_, kTtl);
+  const std::string name(1000, 'n');
+  for (uint64_t i = 0; i < 1000; ++i) ASSERT_TRUE(tokens.Assign({name, "prefix", i}).ok());
+  EXPECT_GT(tokens.bytes(), 80'000u);
+  EXPECT_LT(tokens.bytes(), 110'000u);
+  clock_.AdvanceBy(kTtl);
+  tokens.DropExpired();
+  EXPECT_LT(tokens.bytes(), 100u);
+}
+
 TEST_F(SimpleTokensTest, AreForgottenByUserOrAltogether) {  // AUTH-012, AUTH-042
   const std::string alice = Login("alice", 1);
   const std::string also_alice = Login("alice", 2);

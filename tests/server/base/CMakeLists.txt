@@ -32,6 +32,7 @@ etcdd_test(
     uncaught_test.cc
     utf8_test.cc
     write_pacer_test.cc
+    log_sampler_test.cc
   DEPENDS
     etcdd_base
     etcdd_os

@@ -73,6 +73,22 @@ TEST_F(LogRotationTest, AnExistingFileIsContinued) {
   EXPECT_EQ(Content("etcd.log"), "aaaaaaaaa\nbbbbbbbbb\n");
 }
 
+TEST_F(LogRotationTest, AnEmptiedFileGetsNoHole) {
+  Open({.file_bytes_max = 20});
+  WriteDay('a');
+  ASSERT_TRUE(fs_.Open("/log/etcd.log", OpenMode::kTruncate).ok());
+  WriteDay('b');
+  EXPECT_EQ(Content("etcd.log"), "bbbbbbbbb\n");
+}
+
+TEST_F(LogRotationTest, ARotationCreatesADeletedDirectory) {
+  Open({.file_bytes_max = 10});
+  WriteDay('a');
+  ASSERT_TRUE(fs_.RemoveTree("/log").ok());
+  WriteDay('b');
+  EXPECT_EQ(Content("etcd.log"), "bbbbbbbbb\n");
+}
+
 TEST_F(LogRotationTest, ALineLongerThanAFileGetsItsOwn) {
   Open({.file_bytes_max = 5});
   WriteDay('a');

@@ -106,6 +106,20 @@ TEST_F(LogTest, BytesThatAreNotUtf8AreReplacedOneByOne) {
                                "\"e\":\"\\ufffd\\ufffd\\ufffd\\ufffd|\"}\n"));
 }
 
+TEST_F(LogTest, LongTextsLoseTheirMiddleAndLongListsTheirEnd) {
+  const std::string end(127, 'n');
+  const std::string name = end + "ü" + std::string(1000, 'x') + "ü" + end;
+  const std::string text = std::string(100'000, 't') + "remedy";
+  ETCDD_LOG(kInfo, text, {{"user", name}, {"path", name}, {"error", text},
+                          {"list", std::vector<std::string>(1000, name)}});
+  const std::string line = Take();
+  EXPECT_THAT(line, HasSubstr("\"user\":\"" + end + "...(1258 bytes in all)...ü" + end + "\""));
+  EXPECT_THAT(line, HasSubstr("\"path\":\"" + name + "\""));
+  EXPECT_THAT(line, HasSubstr("remedy\",\"list\""));
+  EXPECT_THAT(line, EndsWith(",\"...(993 more)\"]}\n"));
+  EXPECT_LT(line.size(), 20'000U);
+}
+
 TEST_F(LogTest, FormatCharactersMeanNothing) {
   ETCDD_LOG(kInfo, "%v {} %s {0}");
   EXPECT_THAT(Take(), HasSubstr("\"msg\":\"%v {} %s {0}\""));

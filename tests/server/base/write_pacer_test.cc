@@ -65,9 +65,19 @@ TEST(WritePacer, DoesNotWaitForAnIdleWal) {
 TEST(WritePacer, StaysFasterThanAStalledWal) {
   WritePacer pacer;
   WalSyncs wal;
-  pacer.NextDelay(0, absl::ZeroDuration(), wal);
+  pacer.NextDelay(0, absl::Seconds(1), wal);
   wal.Add(absl::ZeroDuration(), absl::Seconds(1), 50 << 20);
-  EXPECT_EQ(pacer.NextDelay(66 << 20, absl::Seconds(1), wal), absl::Seconds(1));
+  EXPECT_EQ(pacer.NextDelay(66 << 20, absl::Seconds(1), wal), absl::Seconds(2));
+}
+
+TEST(WritePacer, MatchesOneLargeSyncWithManySteps) {
+  const absl::Duration now = absl::Seconds(1);
+  WritePacer pacer;
+  WalSyncs wal;
+  pacer.NextDelay(0, now, wal);
+  wal.Add(now, now, 4 << 20);
+  for (int i = 0; i < 4; ++i) EXPECT_EQ(pacer.NextDelay(1 << 20, now, wal), absl::ZeroDuration());
+  EXPECT_EQ(pacer.NextDelay(1 << 20, now, wal), absl::Milliseconds(125));
 }
 
 TEST(WritePacer, WaitsAfterARealLogWasSynced) {

@@ -14,6 +14,10 @@ void Raft::TickElection() {
   ++election_elapsed_;
   if (InFailover()) return TickFailover();
   best_rival_ = {};
+  // A voter gives up a silent leader by campaigning, which a learner never does.
+  if (config_.check_quorum && learner() && election_elapsed_ >= randomized_election_timeout_) {
+    ReportLeaderGone(leader_);
+  }
   if (!Promotable() || election_elapsed_ < randomized_election_timeout_) return;
   election_elapsed_ = 0;
   Hup(config_.pre_vote ? CampaignType::kPreElection : CampaignType::kElection);

@@ -1,10 +1,12 @@
 etcdd_library(
   NAME etcdd_lifecycle
-  SOURCES directory_state.cc disk_loss.cc
-          member_run.cc member_run_start.cc options.cc peer_survey.cc
-          restart_loop.cc revision_bump.cc start_decision.cc storage.cc
-  HEADERS directory_state.h disk_loss.h
-          member_run.h options.h peer_survey.h restart_loop.h revision_bump.h
-          start_decision.h storage.h
+  SOURCES damage_report.cc leftover_watch.cc member_run.cc member_start.cc peer_survey.cc
+          promotion.cc restart_loop.cc start_decision.cc
+          failover/failover.cc failover/revision_bump.cc failover/rivals.cc
+          interrupted_install.cc options.cc storage.cc
+  HEADERS damage_report.h leftover_watch.h member_run.h member_start.h peer_survey.h
+          promotion.h restart_loop.h run_parts.h start_decision.h
+          failover/failover.h failover/revision_bump.h failover/rivals.h
+          interrupted_install.h options.h storage.h
   DEPENDS absl::status absl::statusor etcdd_config etcdd_repair etcdd_member etcdd_snap
   PRIVATE_DEPENDS etcdd_wal)

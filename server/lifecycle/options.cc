@@ -32,7 +32,7 @@ EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory
   options.snapshot_catchup_entries = config.snapshot_catchup_entries;
   options.quota_bytes = config.quota_backend_bytes;
   const int64_t quota = options.quota_bytes == 0 ? kDefaultQuotaBytes : options.quota_bytes;
-  if (quota > 0) options.store.almost_full_bytes = static_cast<uint64_t>(quota / 8 * 7);
+  if (quota > 0) options.store.quota_bytes = static_cast<uint64_t>(quota);
   options.auto_disarm_nospace = config.auto_disarm_nospace;
   options.request_bytes_max = config.request_bytes_max;
   options.txn_ops_max = static_cast<int>(std::min<uint64_t>(config.txn_ops_max, INT_MAX));
@@ -64,7 +64,6 @@ BootstrapOptions LogOptions(const Config& config, const MemoryBudget& memory,
   options.wal_dir = dir.WalDir();
   options.peer_urls = UrlTexts(config.initial_advertise_peer_urls);
   options.cluster_token = config.initial_cluster_token;
-  options.force_new_cluster = config.force_new_cluster;
   options.wal.synced_end_path = dir.WalEndFile();
   options.wal.unsafe_no_fsync = config.unsafe_no_fsync;
   options.wal.on_sync = [metrics](absl::Duration took) {

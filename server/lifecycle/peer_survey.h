@@ -10,9 +10,11 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "server/config/config.h"
 #include "server/membership/member.h"
 #include "server/membership/peer_client.h"
+#include "server/start/host.h"
 
 namespace etcdd::server {
 
@@ -28,6 +30,13 @@ struct SurveyedPeer {
   std::vector<membership::Member> members = {};
   bool has_quorum = false;    // it has made a linearizable read; only with `asks_for_quorum`
   uint64_t bootstrap_id = 0;  // 0: it does not say
+  membership::Activity activity = membership::Activity::kUntold;
+  // As in membership::PeerIdentity.
+  uint64_t log_term = 0;
+  uint64_t log_index = 0;
+
+  // For people: its name, or else a URL.
+  const std::string& Label() const { return name.empty() ? urls.front() : name; }
 };
 using Survey = std::vector<SurveyedPeer>;
 
@@ -38,5 +47,8 @@ Survey PeersToSurvey(const Config& config, const std::vector<std::vector<std::st
 // within the call. Requires: `client` has this member's identity.
 void SurveyPeers(PeerClient& client, Survey earlier, Timeouts timeouts, bool asks_for_quorum,
                  std::function<void(Survey)> done);
+// The same while no server runs. It blocks. Cancelled: the process is to stop.
+absl::StatusOr<Survey> AwaitSurvey(Host& host, Survey earlier, Timeouts timeouts,
+                                   bool asks_for_quorum);
 
 }  // namespace etcdd::server

@@ -1,7 +1,7 @@
 #pragma once
 
-// Decides what a start does. MemberRun reads the directory, calls DecideStart, and acts. An action
-// that changes files or gathers a fact leads to another call.
+// Decides what a start does. MemberStart reads the directory, calls DecideStart, and acts. An
+// action that changes files or gathers a fact leads to another call.
 //
 // Values and pure functions.
 
@@ -11,9 +11,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "absl/time/time.h"
 #include "server/config/config.h"
-#include "server/lifecycle/directory_state.h"
+#include "server/datadir/directory_state.h"
 #include "server/lifecycle/peer_survey.h"
 
 namespace etcdd::server {
@@ -22,10 +21,10 @@ namespace etcdd::server {
 struct StartFacts {
   DirectoryState directory;
   std::optional<Survey> peers;
-  absl::Duration waited;  // since the peers were first asked
+  // What PlanFailover says. OK: the member may fail over.
+  std::optional<absl::Status> failover_refusal;
   // Whether the database has applied an entry. Opening it changes its files, so this comes last.
   std::optional<bool> has_applied;
-  bool has_applied_forced_log = false;  // this process has done StartAction::kApplyForcedLog
 };
 
 enum class StartAction : uint8_t {
@@ -35,22 +34,24 @@ enum class StartAction : uint8_t {
   kTakeOver,  // converts etcd's data with --take-over-etcd-data, and refuses without
   kLock,      // also creates the directory
   kDropNote,
+  kDropFailoverRecord,
+  kSetAsideUnused,
   kAskPeers,
   kWait,  // and ask the peers again
   kIgnoreForce,
+  kPlanFailover,
   kOpenDatabase,
+  kWriteFailover,
+  kClaimFailover,
   // These end the run without a server.
   kRefuse,
   kResumeRepair,
   kReportLostLog,  // a repair follows
   // These make a new WAL.
-  kFindPlace,      // joining::NextStep decides by the peers and the archive
+  kJoinOrFound,    // joining::NextStep decides by the peers and the archive
   kStartAsListed,  // `new` or `existing`, as in etcd
-  // These use the WAL that is there.
+  // This uses the WAL that is there.
   kRestart,  // refused if the files are a copy of another member's
-  kForce,
-  kApplyForcedLog,  // force, apply the WAL without serving anybody, and start again
-  kBumpRevision,    // and go on as kForce
 };
 
 struct StartStep {
@@ -60,10 +61,8 @@ struct StartStep {
 
 StartStep DecideStart(const Config& config, const StartFacts& facts);
 
-// For the only voter of a cluster, which lists it at `own_urls`. An error: its data is left over.
-// Its listed peers form another cluster that lists it. For data with other peer URLs than the
-// flags, any cluster of two listed peers is enough, and so is a request to restore.
-absl::Status CheckNotLeftOver(const Config& config, const std::vector<std::string>& own_urls,
-                              const Survey& peers);
+// For the only voter of a cluster, whose settings list other members. An error: its data is left
+// over, because those form another cluster or a restore is requested.
+absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const Survey& peers);
 
 }  // namespace etcdd::server

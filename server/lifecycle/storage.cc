@@ -9,13 +9,18 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
+#include "server/lifecycle/interrupted_install.h"
 #include "server/lifecycle/repair/damage_watch.h"
 #include "server/start/bootstrap.h"
 #include "server/start/damage.h"
+#include "snap/db_file.h"
 #include "wal/wal.h"
 
 namespace etcdd::server {
 namespace {
+
+// With less free space, only the WAL files that a restart needs are kept.
+constexpr uint64_t kShortDiskBytes = 64 << 20;
 
 std::function<void(absl::Duration)> ObserveIn(base::Histogram& histogram) {
   return [&histogram](absl::Duration took) { histogram.Observe(absl::ToDoubleSeconds(took)); };
@@ -33,11 +38,7 @@ MemberStorage::MemberStorage(Parts parts)
       dir_(config_.data_dir, config_.wal_dir),
       fs_(*parts_.fs),
       clock_(*parts_.clock),
-      metrics_(*parts_.metrics),
-      images_(fs_, dir_.SnapDir(),
-              {.clock = &clock_,
-               .on_sync = ObserveIn(metrics_.snap_db_sync_seconds),
-               .on_save = ObserveIn(metrics_.snap_db_save_seconds)}) {}
+      metrics_(*parts_.metrics) {}
 
 absl::StatusOr<std::unique_ptr<mvcc::Backend>> MemberStorage::OpenBackend(
     const std::string& path) const {
@@ -56,11 +57,34 @@ absl::Status MemberStorage::RepairVersionFile() const {
   return absl::OkStatus();
 }
 
+uint64_t MemberStorage::MeasureDisks() const {
+  if (parts_.server->measure_disks) parts_.server->measure_disks();
+  return parts_.server->disk_free_bytes ? parts_.server->disk_free_bytes() : UINT64_MAX;
+}
+
+void MemberStorage::FreeWalSpace() const {
+  if (MeasureDisks() >= kShortDiskBytes || !wal::Wal::Exists(fs_, dir_.WalDir())) return;
+  wal::Options options;
+  options.clock = &clock_;
+  options.synced_end_path = dir_.WalEndFile();
+  // The start judges a damaged log later.
+  const absl::Status freed =
+      wal::FreeDiskSpace(fs_, options, dir_.WalDir(), /*purges=*/config_.wal_files_max != 0);
+  if (!freed.ok()) ETCDD_LOG(kWarn, "failed to purge files", {base::LogField(freed)});
+  MeasureDisks();
+}
+
 absl::Status MemberStorage::Open() {
   // First, since the disk may be full. A purge tries again, and reports an error.
   wal::RemoveKeptSegments(fs_, dir_.WalDir(), UINT64_MAX).IgnoreError();
   ETCDD_RETURN_IF_ERROR(NewSnapshotter().RemoveLeftovers());
   ETCDD_RETURN_IF_ERROR(RemoveStaleBackendDirs(fs_, dir_.SnapDir()));
+  FreeWalSpace();
+  const absl::StatusOr<uint64_t> snapshot_index = FinishInterruptedInstall(fs_, clock_, dir_);
+  // The repair of a corrupt WAL reads the members from the backend, so that is opened first.
+  if (PartDamagedBy(snapshot_index.status()) != DamagedPart::kLog) {
+    ETCDD_RETURN_IF_ERROR(snapshot_index.status());
+  }
   ETCDD_ASSIGN_OR_RETURN(const BackendDir current, CurrentBackendDir(fs_, dir_.SnapDir()));
   backend_existed_ = current.exists;
   backend_path_ = current.path;
@@ -84,32 +108,31 @@ absl::Status MemberStorage::Open() {
          {"bootstrap-defrag-threshold-bytes", config_.bootstrap_defrag_threshold_megabytes << 20}});
   }
   if (!wal::Wal::Exists(fs_, dir_.WalDir())) return absl::OkStatus();
-  const auto snapshot = wal::NewestSnapshotRecord(fs_, dir_.WalDir());
-  if (!snapshot.ok()) {
-    return absl::IsDataLoss(snapshot.status()) ? DamageOf(DamagedPart::kLog, snapshot.status())
-                                               : snapshot.status();
-  }
-  auto recovered = RecoverSnapshotBackend(Installing(), snapshot->index, backend_, backend_path_,
+  ETCDD_RETURN_IF_ERROR(snapshot_index.status());
+  auto recovered = RecoverSnapshotBackend(Installing(), *snapshot_index, backend_, backend_path_,
                                           backend_existed_);
   if (!recovered.ok()) {
     return absl::IsFailedPrecondition(recovered.status()) ? StorageDamage(recovered.status())
                                                           : recovered.status();
   }
   backend_ = *std::move(recovered);
-  // What is on disk now contains them.
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t consistent_index, ReadConsistentIndex(*backend_));
-  return images_.RemoveUpTo(consistent_index);
+  return snap::DbFiles(fs_, dir_.SnapDir()).RemoveAll();
 }
 
 void MemberStorage::AddTo(EtcdServerParts* parts) {
   parts->backend = backend_;
   parts->save_snapshot = [this](const SnapshotPoint& point) { return SaveSnapshot(point); };
   parts->save_image = [this](const raft::Snapshot& snapshot) {
-    return parts_.receive_state(images_, snapshot);
+    return parts_.receive_state(Receiving(), snapshot);
   };
-  parts->install_image = [this](uint64_t index) { return InstallImage(index); };
-  parts->purge_files = [this, free_bytes = parts->disk_free_bytes](uint64_t kept_seq) {
-    PurgeFiles(free_bytes ? free_bytes() : UINT64_MAX, kept_seq);
+  parts->install_image = [this](uint64_t index) { return InstallImage(Installing(), index); };
+  parts->discard_image = [this](uint64_t index) {
+    const absl::Status removed = RemoveReceivedBackend(fs_, dir_.SnapDir(), index);
+    if (!removed.ok()) ETCDD_LOG(kWarn, "failed to purge files", {base::LogField(removed)});
+  };
+  parts->purge_files = [this](uint64_t kept_seq) {
+    PurgeFiles(MeasureDisks(), kept_seq);
+    MeasureDisks();
   };
 }
 
@@ -119,6 +142,17 @@ InstallOptions MemberStorage::Installing() const {
   options.clock = &clock_;
   options.snap_dir = dir_.SnapDir();
   options.open_backend = [this](const std::string& path) { return OpenBackend(path); };
+  return options;
+}
+
+InstallOptions MemberStorage::Receiving() const {
+  InstallOptions options = Installing();
+  // Corruption in the new backend fails the transfer, and must not start a repair.
+  options.open_backend = parts_.open_backend;
+  options.on_received = [this](absl::Duration total, absl::Duration sync) {
+    metrics_.snap_db_save_seconds.Observe(absl::ToDoubleSeconds(total));
+    metrics_.snap_db_sync_seconds.Observe(absl::ToDoubleSeconds(sync));
+  };
   options.cancelled = [this] { return giving_up_.load(); };
   return options;
 }
@@ -136,19 +170,15 @@ absl::Status MemberStorage::SaveSnapshot(const SnapshotPoint& point) const {
                                                raft::EncodeConfState(point.conf_state),
                                                point.membership_document}));
   ETCDD_FAILPOINT(raftAfterSaveSnap);
+  MeasureDisks();  // DiskGuard admits more puts after a snapshot, and must see what the flush took
   return absl::OkStatus();
-}
-
-absl::StatusOr<std::shared_ptr<mvcc::Backend>> MemberStorage::InstallImage(uint64_t index) {
-  ETCDD_ASSIGN_OR_RETURN(auto backend, server::InstallImage(Installing(), index));
-  const absl::Status removed = images_.RemoveUpTo(index);
-  if (!removed.ok()) ETCDD_LOG(kWarn, "failed to purge files", {base::LogField(removed)});
-  return backend;
 }
 
 size_t MemberStorage::WalFilesToKeep(uint64_t disk_free_bytes) const {
   const uint64_t first = wal_kept_from_;
-  if (first == UINT64_MAX || config_.wal_files_max == 0) return config_.wal_files_max;
+  if (config_.wal_files_max == 0) return 0;
+  const size_t files = disk_free_bytes < kShortDiskBytes ? 1 : config_.wal_files_max;
+  if (first == UINT64_MAX) return files;
   const auto names = wal::ListSegments(fs_, dir_.WalDir());
   if (!names.ok()) return config_.wal_files_max;
   const uint64_t bytes_max = std::min(config_.backup.backlog_bytes_max, disk_free_bytes);
@@ -162,7 +192,7 @@ size_t MemberStorage::WalFilesToKeep(uint64_t disk_free_bytes) const {
     if (name->index <= first) break;
   }
   // The WAL may begin another file before the purge lists them.
-  return std::max<size_t>(config_.wal_files_max, count + 1);
+  return std::max(files, count + 1);
 }
 
 void MemberStorage::PurgeFiles(uint64_t disk_free_bytes, uint64_t kept_seq) {

@@ -23,7 +23,6 @@
 #include "server/images/snapshot_policy.h"
 #include "server/member/etcd_server_options.h"
 #include "server/metrics/server_metrics.h"
-#include "snap/db_file.h"
 #include "snap/snapshotter.h"
 
 namespace etcdd::server {
@@ -31,9 +30,9 @@ namespace etcdd::server {
 // Opens the backend in a directory, or makes an empty one there.
 using BackendOpener =
     std::function<absl::StatusOr<std::unique_ptr<mvcc::Backend>>(const std::string& path)>;
-// Where the state goes that a leader sends with a snapshot; it ends as an image among `files`.
-using StateReceiver = std::function<absl::StatusOr<std::unique_ptr<consensus::ImageSink>>(
-    snap::DbFiles& files, const raft::Snapshot& snapshot)>;
+// Returns the sink for the state that a leader sends with a snapshot (receive_image.h).
+using StateReceiver = std::function<std::unique_ptr<consensus::ImageSink>(
+    InstallOptions options, const raft::Snapshot& snapshot)>;
 
 class MemberStorage {
  public:
@@ -47,6 +46,7 @@ class MemberStorage {
     StateReceiver receive_state;
     // Hears of each read and write that meets damage, on any thread.
     std::function<void(const absl::Status&)> on_damage;
+    const EtcdServerParts* server = nullptr;  // for the free space of the disks
   };
   explicit MemberStorage(Parts parts);
 
@@ -61,7 +61,7 @@ class MemberStorage {
   // Gives a server the backend and its ways to the files.
   void AddTo(EtcdServerParts* parts);
   void Close() { backend_.reset(); }
-  // An image that is being installed is given up; the next start goes on with it. From any thread.
+  // An image that is being loaded is given up; the leader sends it again. From any thread.
   void GiveUpInstalling() { giving_up_ = true; }
   // The purge spares the WAL from this entry on, which the backup lacks: its newest part, up to
   // --backup-backlog-bytes and to as much as the disk has free. From any thread.
@@ -69,14 +69,17 @@ class MemberStorage {
 
  private:
   absl::Status SaveSnapshot(const SnapshotPoint& point) const;
-  absl::StatusOr<std::shared_ptr<mvcc::Backend>> InstallImage(uint64_t index);
   // Deletes segments of the WAL, snapshots and images beyond what is to be kept. Failures are
   // logged.
   void PurgeFiles(uint64_t disk_free_bytes, uint64_t kept_seq);
+  // Measures both disks, and returns the free bytes of the one with the WAL.
+  uint64_t MeasureDisks() const;
+  void FreeWalSpace() const;
   // 0: all.
   size_t WalFilesToKeep(uint64_t disk_free_bytes) const;
   absl::StatusOr<std::unique_ptr<mvcc::Backend>> OpenBackend(const std::string& path) const;
   InstallOptions Installing() const;
+  InstallOptions Receiving() const;
   snap::Snapshotter NewSnapshotter() const;
 
   const Parts parts_;
@@ -85,7 +88,6 @@ class MemberStorage {
   base::FileSystem& fs_;
   const base::Clock& clock_;
   ServerMetrics& metrics_;
-  snap::DbFiles images_;
   std::shared_ptr<mvcc::Backend> backend_;
   bool backend_existed_ = false;
   std::string backend_path_;

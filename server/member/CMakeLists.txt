@@ -39,11 +39,12 @@ etcdd_library(
     state/apply_loop.cc
     state/apply_loop_held.cc
     state/replicated_state.cc
-    status/diagnosis.cc
     status/disk_watch.cc
-    status/overview.cc
-    status/own_conditions.cc
+    ../health/member/overview.cc
+    ../health/member/own_conditions.cc
     status/top.cc
+    admission/disk_guard.cc
+    cluster/offline_change.cc
   HEADERS
     bcrypt_queue.h
     components.h
@@ -62,6 +63,7 @@ etcdd_library(
     replacement.h
     request_id.h
     request_waiter.h
+    admission/disk_guard.h
     admission/index_guard.h
     admission/no_space_alarm.h
     admission/read_admission.h
@@ -70,6 +72,8 @@ etcdd_library(
     cluster/leader_priority.h
     cluster/leadership.h
     cluster/members.h
+    cluster/offline_change.h
+    cluster/removal_context.h
     cluster/stall_watch.h
     cluster/standbys.h
     cluster/versions.h
@@ -91,11 +95,10 @@ etcdd_library(
     state/applier_parts.h
     state/apply_loop.h
     state/replicated_state.h
-    status/diagnosis.h
     status/disk_watch.h
-    status/overview.h
-    status/own_conditions.h
-    status/recent_quantile.h
+    ../health/member/overview.h
+    ../health/member/own_conditions.h
+    ../health/member/recent_quantile.h
     status/top.h
   DEPENDS
     absl::any_invocable
@@ -109,6 +112,7 @@ etcdd_library(
     etcdd_base
     etcdd_config
     etcdd_consensus
+    etcdd_health
     etcdd_images
     etcdd_lease
     etcdd_membership

@@ -25,6 +25,7 @@ namespace etcdd::server {
 class BootstrapAgreement;
 class CompactionRunner;
 class Defragmenter;
+class DiskGuard;
 class DiskWatch;
 class KeyUsage;
 class LeaderPriority;
@@ -89,6 +90,7 @@ struct Components {
   std::unique_ptr<CompactionRunner> compactions;
   std::unique_ptr<Defragmenter> defragmenter;
   std::unique_ptr<NoSpaceAlarm> no_space;
+  std::unique_ptr<DiskGuard> disk_guard;
   std::unique_ptr<DiskWatch> disk;
   std::unique_ptr<Top> top;
   std::unique_ptr<Overview> overview;

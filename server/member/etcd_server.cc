@@ -13,6 +13,8 @@
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
 #include "server/config/version.h"
+#include "server/health/member/overview.h"
+#include "server/member/admission/disk_guard.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/bootstrap_agreement.h"
 #include "server/member/cluster/leader_priority.h"
@@ -30,7 +32,6 @@
 #include "server/member/requests/writes.h"
 #include "server/member/state/applier_parts.h"
 #include "server/member/status/disk_watch.h"
-#include "server/member/status/overview.h"
 #include "server/member/status/top.h"
 #include "server/start/damage.h"
 #include "server/start/stop_reason.h"
@@ -91,7 +92,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   ETCDD_LOG(kInfo, "kvstore restored", {{"current-rev", store().revision()}});
   MakeWatchHub();
   own_.quota = std::make_unique<apply::Quota>(*own_.state->backend(), options_.quota_bytes, [this] {
-    return apply::DataBytes(store().UsageOf({}).all_bytes(), store().records(), lessor().size());
+    return apply::StoredData{store().UsageOf({}).all_bytes(), store().records(), lessor().size()};
   });
   own_.users = std::make_unique<Users>(
       Users::Parts{parts_.strand, parts_.passwords, parts_.random, &auth(), this},
@@ -126,7 +127,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   own_.versions = std::make_unique<Versions>(
       Versions::Parts{parts_.strand, &cluster(), &own_.network, this,
                       [this] { own_.members->NoteEtcd(/*beside_etcd=*/true); },
-                      [this] { own_.bootstrap->OnOlderPeer(); }},
+                      [this] { own_.bootstrap->OnOlderPeer(); }, options_.join_rules.has_value()},
       options_.joined_release, options_.timeouts());
   const auto publish = [this](std::optional<uint64_t> founding_id) {
     own_.members->Publish([this] { BecomeReady(); }, founding_id);
@@ -184,7 +185,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   own_.raft = std::make_unique<consensus::RaftLoop>(
       consensus::RaftLoop::Parts{parts_.strand, parts_.clock, own_.events.get(), writer,
                                  parts_.cold_reader, &own_.metrics->late_heartbeats,
-                                 parts_.progress, parts_.disk_free_bytes, kept_bytes},
+                                 parts_.progress, parts_.disk_free_bytes, kept_bytes, EntryHasPuts},
       consensus::RaftLoopOptions{options_.tick_interval, own_.request_timeout,
                                  options_.timeouts().election,
                                  CatchUpEntries(options_.snapshot_catchup_entries)},
@@ -221,8 +222,8 @@ void EtcdServer::MakeWatchHub() {
 
 void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
   const auto room_bytes = [this] {
-    const uint64_t held =
-        own_.memory->index_guard().bytes() + Positive(parts_.clients->lasting.bytes());
+    const uint64_t held = own_.memory->index_guard().bytes() + auth().bytes() +
+                          Positive(parts_.clients->lasting.bytes());
     // A restart is not worth it if it frees little.
     return held < own_.budget.pool_bytes / 16 ? UINT64_MAX : Less(own_.budget.pool_bytes, held);
   };
@@ -288,6 +289,7 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
       options_.snapshot_count, snapshot_index);
   own_.snapshots->set_raft_loop(own_.raft.get());
   const auto state_to_send = [this]() -> absl::StatusOr<SnapshotPoint> {
+    if (own_.standbys->is_corrupt()) return absl::UnavailableError("this standby is corrupt");
     if (!own_.stopped && !own_.installer->installing() && !store().holds_writes())
       return own_.events->PresentState();
     return absl::UnavailableError("this member cannot send an image now");
@@ -305,25 +307,26 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
   own_.defragmenter = std::make_unique<Defragmenter>(Defragmenter::Parts{
       parts_.strand, &store(), [this] { return has_leader(); },
       [this](Defragmenter::Done done) { LinearizableRead(std::move(done)); }, when_removed});
+  own_.disk_guard = std::make_unique<DiskGuard>(this, &own_);
   own_.no_space = std::make_unique<NoSpaceAlarm>(
       NoSpaceAlarm::Parts{parts_.clock, &options_, &alarms(), &cluster(), own_.quota.get(),
-                          &own_.memory->index_guard(), this, parts_.disk_free_bytes});
+                          &own_.memory->index_guard(), this, own_.disk_guard.get(), &store()});
   own_.disk =
       std::make_unique<DiskWatch>(DiskWatch::Parts{parts_.clock, &own_.metrics->registry,
                                                    [this] { return own_.raft->WalWait(); },
                                                    [this] { return own_.apply->StorageWait(); }},
                                   options_.timeouts().election);
   own_.leader_priority = std::make_unique<LeaderPriority>(
-      LeaderPriority::Parts{parts_.clock, this, &own_.overview->last(),
+      LeaderPriority::Parts{parts_.clock, this, &own_.overview->facts(),
                             [this] { return CanLead(); }},
       LeaderPriority::Options{own_.identity.member_id, options_.leader_priority,
                               options_.timeouts().election});
-  own_.standbys = std::make_unique<Standbys>(this, &own_.overview->last());
+  own_.standbys = std::make_unique<Standbys>(this, own_.disk_guard.get(), &own_.overview->facts());
 }
 
 bool EtcdServer::CanLead() const {
   const absl::Duration disk_wait = std::max(own_.raft->WalWait(), own_.apply->HeldByStorage());
-  return ready() && !is_learner() && !NeverCampaigns(options_) &&
+  return ready() && !is_learner() && !NeverCampaigns(options_) && !own_.disk_guard->is_full() &&
          disk_wait < options_.timeouts().election / 2;
 }
 
@@ -361,6 +364,7 @@ void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
   own_.bootstrap->Start();
   own_.raft->Start();
   own_.compactions->Kick();
+  own_.disk_guard->OnTick();
   Housekeeping();
   own_.versions->Start();
   if (!options_.initial_election_tick_advance) return;
@@ -441,6 +445,8 @@ void EtcdServer::Fail(const absl::Status& status) {
   if (own_.stopped) return;
   if (IsRestart(status)) {
     ETCDD_LOG(kWarn, "this member restarts", {base::LogField(status)});
+  } else if (IsDiskFull(status)) {
+    ETCDD_LOG(kError, "this member restarts", {base::LogField(status)});
   } else {
     ETCDD_LOG(kFatal, "this member cannot go on and stops", {base::LogField(status)});
   }
@@ -468,6 +474,7 @@ void EtcdServer::Housekeeping() {
     own_.compactions->Kick();  // a read may have held one up
     own_.defragmenter->OnTick();
     own_.memory->OnTick();
+    own_.disk_guard->OnTick();
     own_.no_space->OnTick();
     own_.quota_changes->OnTick();
     own_.overview->OnTick();

@@ -63,10 +63,12 @@ void EtcdServer::AddGauges() {
   gauge("etcd_debugging_mvcc_pending_events_total",
         "Always 0: a watch that is behind is a position in the history and queues no events.",
         [] { return 0.0; });
-  gauge("etcd_mvcc_db_total_size_in_bytes", "Space the backend takes.",
-        [=, this] { return number(quota().allocated_bytes()); });
-  gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The part of it that holds live data.",
+  gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the data, as the quota counts it.",
         [=, this] { return number(quota().used_bytes()); });
+  gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The same size: garbage counts in neither.",
+        [=, this] { return number(quota().used_bytes()); });
+  gauge("etcdd_db_disk_bytes", "Size of the database's files and memtables, with garbage.",
+        [=, this] { return number(backend().SizeBytes()); });
   registry.AddCounterFunction("etcd_debugging_mvcc_events_total", "Events sent to watches.", {},
                               [alive = lifetime_.token(), this] {
                                 if (!alive) return 0.0;

@@ -112,12 +112,14 @@ struct EtcdServerParts {
   consensus::ProgressObserver* progress = nullptr;
   // Makes a .snap file durable. Called on `background` and on `wal_strand`.
   std::function<absl::Status(const SnapshotPoint&)> save_snapshot;
-  // Where to put an image that arrives for a snapshot (image_transfer.h); null for a member without
+  // Where to put an image that arrives for a snapshot (receive_image.h); null for a member without
   // peers, and so is the next one.
   std::function<absl::StatusOr<std::unique_ptr<consensus::ImageSink>>(const raft::Snapshot&)>
       save_image;
   // Makes a received image the member's backend, durably. Called on `background`.
   std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install_image;
+  // Removes a received image that raft has not accepted. Called on `background`. May be null.
+  std::function<void(uint64_t index)> discard_image;
   std::function<void(uint64_t kept_segment_seq)> purge_files;
   // Makes the bootstrap id durable. Called on `background`.
   std::function<absl::Status(const membership::PeerIdentity&)> save_identity;
@@ -125,6 +127,8 @@ struct EtcdServerParts {
   std::function<uint64_t()> disk_free_bytes;
   // The same for the disk of the database.
   std::function<uint64_t()> database_free_bytes = nullptr;
+  // Brings both figures up to date. Blocks; called on any thread. Null: they do not limit puts.
+  std::function<void()> measure_disks = nullptr;
   // Memory of the process that cannot be taken away; null: it is not known.
   std::function<uint64_t()> process_bytes;
   // This member cannot go on. Called at most once, on the strand.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/base/api_error.h"
+#include "server/member/cluster/standbys.h"
 #include "server/member/proposals.h"
 
 namespace etcdd::server {
@@ -21,6 +22,10 @@ ProposalId LocalMember::ProposeWithinQuota(apply::RequestKind kind, std::string_
 void LocalMember::ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std::string context,
                                       Done done) {
   own_.proposals->ProposeMemberChange(type, id, std::move(context), std::move(done));
+}
+
+bool LocalMember::refuses_as_learner() const {
+  return is_learner() && (!own_.options.standby || own_.standbys->is_corrupt());
 }
 
 void LocalMember::WhenApplied(uint64_t index, LinearizableReader::Ready done) {

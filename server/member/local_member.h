@@ -66,6 +66,10 @@ class LocalMember : public MemberCore {
   bool is_leader() const final { return own_.raft->node().state() == raft::StateType::kLeader; }
   bool is_learner() const { return own_.raft->node().IsLearner(); }
   bool is_standby() const { return own_.options.standby && is_learner(); }
+  Standbys& standbys() const { return *own_.standbys; }
+  // Whether it serves only what etcd's learners serve (CLUS-031). A standby serves everything,
+  // unless its data is corrupt.
+  bool refuses_as_learner() const;
   uint64_t raft_term() const final { return own_.raft->node().term(); }
   bool ready() const { return own_.on_ready == nullptr; }  // after Start
   bool stopped() const final { return own_.stopped; }

@@ -7,6 +7,7 @@
 #include "mvcc/watch/watch_hub.h"
 #include "server/apply/quota.h"
 #include "server/base/failpoint.h"
+#include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/bootstrap_agreement.h"
 #include "server/member/cluster/leader_priority.h"
 #include "server/member/cluster/versions.h"
@@ -30,7 +31,24 @@ void MemberEvents::OnMessage(raft::Message message) {
       message.context.view() == raft::kCampaignTransfer) {
     own_.leader_priority->OnTransfer(message.from, message.term);
   }
+  if (message.type == raft::MessageType::kSnap && message.snapshot != nullptr) {
+    return StepSnapshot(std::move(message));
+  }
   own_.raft->Step(std::move(message));
+}
+
+// The snapshot's database is on disk already. Raft ignores a snapshot from a former leader, and one
+// whose last entry the log has.
+void MemberEvents::StepSnapshot(raft::Message message) {
+  const uint64_t index = message.snapshot->index;
+  const auto is_in_log = [&node = own_.raft->node(), index, term = message.snapshot->term] {
+    return index <= node.committed() || node.EntryTerm(index).value_or(0) == term;
+  };
+  const bool was_in_log = is_in_log();
+  own_.raft->Step(std::move(message));
+  const bool is_accepted = !was_in_log && is_in_log();
+  if (is_accepted || own_.host.discard_image == nullptr) return;
+  own_.host.background->Post([discard = own_.host.discard_image, index] { discard(index); });
 }
 
 void MemberEvents::OnUnreachable(raft::NodeId id) {
@@ -92,7 +110,7 @@ void MemberEvents::OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) 
   own_.bootstrap->OnApplied();
   own_.reader->OnApplied(member_.applied_index());
   for (auto& [id, result] : effects.results) own_.proposals->Finish(id, std::move(result), now);
-  own_.raft->OnApplied(member_.applied_term());
+  own_.raft->OnApplied(member_.applied_term(), effects.others_bytes);
   if (effects.schedules_compaction) {
     ETCDD_FAILPOINT(compactAfterCommitScheduledCompact);
     own_.compactions->Kick();
@@ -100,6 +118,10 @@ void MemberEvents::OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) 
   own_.compactions->OnBatchEnded();
   if (own_.raft->IsBacklog(member_.applied_index() + 1)) {
     own_.compactions->OnBacklogApplied(effects.bytes);
+  }
+  // A member replays its WAL before it is ready.
+  if (effects.exceeds_quota && member_.ready() && !own_.raft->IsBacklog(member_.applied_index())) {
+    own_.no_space->OnQuotaExceeded();
   }
   // It may run another program than before.
   if (effects.other_member_started && !own_.stopped) own_.versions->Ask();

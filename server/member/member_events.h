@@ -71,6 +71,8 @@ class MemberEvents final : public consensus::TransportEvents,
   void OnSelfRemoved() override;
   void Fail(const absl::Status& status) override { member_.Fail(status); }
 
+  void StepSnapshot(raft::Message message);
+
   LocalMember& member_;
   Components& own_;
   const std::function<void()> stop_as_removed_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "mvcc/watch/watch_hub.h"
+#include "server/consensus/throttle.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/admission/read_admission.h"
 #include "server/member/etcd_server_limits.h"
@@ -63,20 +64,26 @@ void MemoryAccounting::Measure() {
   const lease::Lessor& lessor = own_.state->lessor();
   base::ClientMemory& clients = *own_.host.clients;
   const uint64_t unaccounted = unaccounted_;
-  booked_beside_store_ = lessor.bytes() + watches.ring_bytes + own_.raft->MemoryBytes();
+  const uint64_t auth_bytes = member_.auth().bytes();
+  booked_beside_store_ =
+      lessor.bytes() + auth_bytes + watches.ring_bytes + own_.raft->MemoryBytes();
 
-  index_guard_.Settle([this](uint64_t id) { return own_.proposals->waiter().Contains(id); });
+  index_guard_.Settle([this](uint64_t id) {
+    return own_.proposals->waiter().Contains(id) || own_.raft->throttle().HoldsAnyUpTo(id);
+  });
   const bool is_exhausted =
       store.key_bytes + booked_beside_store_ + outside_reserve_ + unaccounted >
       UsableBytes(budget.sized_for_bytes());
-  index_guard_.Update(
-      store, lessor,
-      {watches.watchers, Positive(clients.lasting.bytes()), is_exhausted ? unaccounted : 0});
+  index_guard_.Update(store, lessor,
+                      {watches.watchers, Positive(clients.lasting.bytes()),
+                       is_exhausted ? unaccounted : 0, auth_bytes});
   bytes_unseen_by_guard_ = 0;
 
   // The ring counts as full, so that it does not take memory back from those who watch.
   member_bytes_ = index_guard_.bytes() + (watches.watchers > 0 ? budget.watch_ring_bytes_max : 0);
-  const uint64_t borrowed = Less(own_.raft->MemoryBytes(), budget.raft_entries_bytes_max);
+  // Unlike keys, these disconnect nobody: one client's logins must not end the watches of another.
+  const uint64_t borrowed =
+      auth_bytes + Less(own_.raft->MemoryBytes(), budget.raft_entries_bytes_max);
   taken_beside_keys_ =
       member_bytes_ - store.key_bytes + borrowed + own_.read_admission->wanted_bytes();
   LimitClients(member_bytes_ + borrowed + unaccounted + Positive(deletions_.bytes()));
@@ -94,12 +101,12 @@ void MemoryAccounting::OnWritten(uint64_t bytes) {
 }
 
 void MemoryAccounting::OnTick() {
+  member_.auth().tokens().DropExpired();
   Measure();
   base::ClientMemory& clients = *own_.host.clients;
   clients.watches_wait = own_.watch_hub->stats().waits_for_memory;
-  // A member with less memory than others must not be sent what it cannot hold. But a standby
-  // never stops the voters' writes.
-  if (index_guard_.state() == IndexGuard::State::kFull && !member_.is_standby()) {
+  // A member with less memory than others must not be sent what it cannot hold.
+  if (index_guard_.state() == IndexGuard::State::kFull) {
     own_.no_space->Raise(/*cost=*/0, [] {});
   }
   if (own_.budget.limit_bytes == 0) return;
@@ -123,6 +130,7 @@ std::vector<MemoryPart> MemoryAccounting::Parts() const {
       {"values", store.value_bytes(), most.values_bytes_max},
       {"index", store.key_bytes, most.index_bytes_max},
       {"leases", own_.state->lessor().bytes(), most.index_bytes_max},
+      {"auth", member_.auth().bytes(), most.pool_bytes},
       {"watches", watches.watcher_bytes, open_max},
       {"connections",
        Positive(clients.open.bytes() + clients.newcomers.bytes() + clients.in_reserve.bytes()),

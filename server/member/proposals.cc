@@ -12,10 +12,12 @@
 #include "server/apply/request_reader.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
+#include "server/member/admission/disk_guard.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/memory_accounting.h"
+#include "server/member/state/apply_loop.h"
 #include "server/upkeep/compaction_runner.h"
 
 namespace etcdd::server {
@@ -60,6 +62,12 @@ int TimedKind(RequestKind kind) {
   ETCDD_CHECK_MSG(false, "this server does not propose such requests");
 }
 
+bool AddsAuthRecord(RequestKind kind) {
+  using enum apply::AuthRequestKind;
+  return kind == ToRequestKind(kUserAdd) || kind == ToRequestKind(kUserGrantRole) ||
+         kind == ToRequestKind(kRoleAdd) || kind == ToRequestKind(kRoleGrantPermission);
+}
+
 }  // namespace
 
 ProposalId Proposals::Propose(RequestKind kind, std::string_view body, Done done, Proposer proposer,
@@ -102,6 +110,7 @@ ProposalId Proposals::Propose(RequestKind kind, std::string_view body, Done done
     agreed =
         apply::CheckAlikeInAllReleases(kind, body, {&member_.auth(), &own_.state->lessor(), who});
   }
+  if (agreed.ok() && AddsAuthRecord(kind)) agreed = own_.memory->index_guard().CheckAuthRecord();
   if (!agreed.ok()) {
     done(std::move(agreed), {});
     return 0;
@@ -127,8 +136,10 @@ ProposalId Proposals::Propose(RequestKind kind, std::string_view body, Done done
   if (on_proposed_ != nullptr) on_proposed_(who, id);
   if (proposer == Proposer::kLeaderOnly) {
     own_.raft->ProposeAsLeader(id, std::move(data));
+  } else if (proposer == Proposer::kAnyone && IsDataWrite(kind)) {
+    own_.raft->Propose(id, std::move(data), consensus::WriterId{who.client, who.connection});
   } else {
-    own_.raft->Propose(id, std::move(data));
+    own_.raft->Propose(id, std::move(data), std::nullopt);
   }
   return id;
 }
@@ -141,11 +152,24 @@ ProposalId Proposals::ProposeWithinQuota(RequestKind kind, std::string_view body
       return 0;
     }
   }
-  if (own_.quota->Available(cost)) {
+  if (!own_.quota->Available(cost)) {
+    own_.no_space->Raise(
+        cost, [done = std::move(done)]() mutable { done(ApiError(ErrorId::kNoSpace), {}); });
+  } else if (cost > 0 && own_.disk_guard->is_full()) {
+    done(ApiError(ErrorId::kNoSpace), {});
+  } else if (cost > 0 && own_.no_space->IsRaisedByPeer()) {
+    // Apply would refuse it too, but its entry would take space on a disk that may be full.
+    member_.LinearizableRead([this, kind, body = std::string(body), who,
+                              done = std::move(done)](const absl::Status& read) mutable {
+      if (!read.ok()) return done(read, {});
+      if (own_.no_space->IsRaisedByPeer() && !member_.alarms().Active(apply::kAlarmCorrupt)) {
+        return done(ApiError(ErrorId::kNoSpace), {});
+      }
+      Propose(kind, body, std::move(done), Proposer::kAnyone, who);
+    });
+  } else {
     return Propose(kind, body, std::move(done), Proposer::kAnyone, who);
   }
-  own_.no_space->Raise(
-      cost, [done = std::move(done)]() mutable { done(ApiError(ErrorId::kNoSpace), {}); });
   return 0;
 }
 
@@ -173,6 +197,7 @@ void Proposals::Withdraw(ProposalId id) {
 }
 
 void Proposals::OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss) {
+  if (loss == consensus::ProposalQueue::Loss::kUnwanted) return Withdraw(proposal_id);
   std::optional<RequestWaiter::Waiter> waiter = waiter_.Take(proposal_id);
   if (!waiter) return;
   const bool unknown = loss == consensus::ProposalQueue::Loss::kUnknown;

@@ -17,6 +17,8 @@
 #include "server/member/cluster/members.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/local_member.h"
+#include "server/membership/legacy_answers.h"
+#include "server/membership/successor_id.h"
 
 namespace etcdd::server {
 namespace {
@@ -70,7 +72,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
         return done_(absl::UnavailableError(
             absl::StrCat("the other members have no majority (", read.message(), ")")));
       }
-      const absl::StatusOr<membership::Member> place = FindPlace();
+      const absl::StatusOr<membership::Member> place = MemberToReplace();
       if (!place.ok()) return done_(place.status());
       CallBack(*place, [this, urls = place->peer_urls] { Act(urls); });
     });
@@ -82,11 +84,8 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
   }
 
  private:
-  // The same for every member that is asked, so that a former id has one successor at most.
   uint64_t SuccessorId(bool was_learner) const {
-    return membership::MakeMemberId(
-        {}, absl::StrCat(was_learner ? "learner " : "voter ", request_.member_id, " of ",
-                         request_.cluster_id));
+    return membership::SuccessorId(request_.cluster_id, request_.member_id, was_learner);
   }
 
   absl::Status CheckJoiner() const {
@@ -169,7 +168,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
   }
 
   // Whose URLs the asker must have: the former member's, its successor's, or its own.
-  absl::StatusOr<membership::Member> FindPlace() const {
+  absl::StatusOr<membership::Member> MemberToReplace() const {
     if (request_.joiner.has_value()) return FindJoinersPlace(*request_.joiner);
     const std::string name = NameOf(request_.member_id);
     for (const bool was_learner : {false, true}) {
@@ -285,7 +284,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
 
   // The asker has just answered at `urls`.
   void Act(const std::vector<std::string>& urls) {
-    const absl::StatusOr<membership::Member> place = FindPlace();
+    const absl::StatusOr<membership::Member> place = MemberToReplace();
     if (!place.ok()) return done_(place.status());
     if (!std::ranges::is_permutation(place->peer_urls, urls))
       return done_(absl::UnavailableError("its URLs have changed"));
@@ -390,7 +389,7 @@ std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body)
     return request;
   }
   // Every member that starts answers with some text; only a repair answers with such a one.
-  const bool has_token = request.token.starts_with(kRepairTokenPrefix);
+  const bool has_token = request.token.starts_with(membership::kRepairsLogSentence);
   if (request.cluster_id == 0 || request.member_id == 0 || !has_token) return std::nullopt;
   return request;
 }

@@ -25,7 +25,6 @@ class Versions;
 inline constexpr char kIdentityPath[] = "/etcdd/identity";
 inline constexpr char kRejoinPath[] = "/etcdd/rejoin";
 inline constexpr char kJoinPath[] = "/etcdd/join";
-inline constexpr char kRepairTokenPrefix[] = "this member repairs its log, attempt ";
 
 struct ReplacementRequest {
   uint64_t cluster_id = 0;

@@ -12,7 +12,11 @@ namespace etcdd::membership {
 namespace {
 
 using IdState = BootstrapId::State;
-using IdentityFields = std::array<uint64_t, 9>;
+// Every release sends these. Three more follow if the member tells its activity, and another three
+// if it seeks a cluster.
+constexpr size_t kCommonFields = 9;
+constexpr size_t kAllFields = 15;
+using IdentityFields = std::array<uint64_t, kCommonFields>;
 
 // Field 1001 with 16 bytes, which are hex digits.
 constexpr std::string_view kFoundingIdTag = "\xca\x3e\x10";
@@ -75,6 +79,21 @@ absl::Status VerifyAddressee(uint64_t intended, uint64_t actual) {
 
 }  // namespace
 
+BootstrapId CommonBootstrapId(const std::vector<BootstrapId>& told) {
+  BootstrapId common{IdState::kMissing};
+  for (const BootstrapId& id : told) {
+    if (!id.known()) continue;
+    if (common.known() && common.value != id.value) return {IdState::kMissing};
+    common = id;
+  }
+  return common;
+}
+
+uint64_t ShortProof(std::string_view proof) {
+  uint64_t bits = 0;
+  return absl::SimpleHexAtoi(Abseil(proof.substr(0, 2 * sizeof(bits))), &bits) ? bits : 0;
+}
+
 std::string EncodePeerIdentity(const PeerIdentity& identity) {
   const IdentityFields fields = {identity.cluster_id,
                                  identity.member_id,
@@ -87,29 +106,42 @@ std::string EncodePeerIdentity(const PeerIdentity& identity) {
                                  static_cast<uint64_t>(identity.bootstrap.upgraded)};
   std::string text;
   for (const uint64_t one : fields) absl::StrAppend(&text, text.empty() ? "" : " ", absl::Hex(one));
+  if (identity.activity == Activity::kUntold) return text;
+  absl::StrAppend(&text, " ", absl::Hex(static_cast<uint64_t>(identity.activity)), " ",
+                  absl::Hex(identity.log_term), " ", absl::Hex(identity.log_index));
+  if (identity.activity != Activity::kSeeksCluster) return text;
+  const EmptyMember& empty = identity.empty;
+  absl::StrAppend(&text, " ", absl::Hex(empty.directory_id), " ", absl::Hex(empty.proof), " ",
+                  absl::Hex(static_cast<uint64_t>(empty.consent)));
   return text;
 }
 
 std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
-  IdentityFields fields = {};
+  std::array<uint64_t, kAllFields> fields = {};
   size_t count = 0;
   for (const absl::string_view word : absl::StrSplit(Abseil(text), ' ')) {
     if (count == fields.size() || !absl::SimpleHexAtoi(word, &fields[count])) break;
     ++count;
   }
-  const auto [cluster, member, to, state, value, revision, published, to_published, upgraded] =
-      fields;
+  const auto [cluster, member, to, state, value, revision, published, to_published, upgraded,
+              activity, log_term, log_index, directory_id, proof, consent] = fields;
   constexpr auto kPublishedMax = static_cast<uint64_t>(Published::kYes);
-  if (count < fields.size() || state > static_cast<uint64_t>(IdState::kKnown) ||
+  if (count < kCommonFields || state > static_cast<uint64_t>(IdState::kKnown) ||
       published > kPublishedMax || to_published > kPublishedMax) {
     return std::nullopt;
   }
-  return PeerIdentity{cluster,
-                      member,
-                      to,
-                      {static_cast<IdState>(state), value, revision, upgraded != 0},
-                      static_cast<Published>(published),
-                      static_cast<Published>(to_published)};
+  const bool knows_consent = consent <= static_cast<uint64_t>(Consent::kWithoutIt);
+  return PeerIdentity{
+      cluster,
+      member,
+      to,
+      {static_cast<IdState>(state), value, revision, upgraded != 0},
+      static_cast<Published>(published),
+      static_cast<Published>(to_published),
+      activity <= UINT8_MAX ? static_cast<Activity>(activity) : Activity::kUntold,
+      log_term,
+      log_index,
+      {directory_id, proof, knows_consent ? static_cast<Consent>(consent) : Consent::kNothing}};
 }
 
 PeerIdentity IdentityInHeaders(std::string_view identity_header, std::string_view cluster_header) {

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 
@@ -47,8 +48,40 @@ struct BootstrapId {
   bool operator==(const BootstrapId&) const = default;
 };
 
+// The id on which all of `told` that know one agree. State::kMissing if none does, or two differ.
+BootstrapId CommonBootstrapId(const std::vector<BootstrapId>& told);
+
 // Whether a member list shows that a member has published its client URLs. The numbers are sent.
 enum class Published : uint8_t { kUnknown = 0, kNo = 1, kYes = 2 };
+
+// What a member does while it runs no raft. The numbers are sent.
+enum class Activity : uint8_t {
+  kUntold = 0,  // it runs raft, is starting, or is etcd
+  kSeeksCluster = 1,
+  kFounds = 2,
+  kRestores = 3,
+  kRepairs = 4,
+  kWaitsForRelease = 5,
+  kWaitsWithData = 6,   // it has data that it may not serve
+  kPlansFailover = 7,   // it still gives way to a member with more writes
+  kClaimsFailover = 8,  // it may have become the only voter already
+};
+
+// What an empty member allows the founder to do. Each member may know of data that the founder
+// cannot see. kWithoutIt is a standby's: it allows both, and joins later. The numbers are sent.
+enum class Consent : uint8_t { kNothing = 0, kRestore = 1, kRestoreOrFound = 2, kWithoutIt = 3 };
+
+// What a member with `auto` and without any data tells while it seeks its cluster.
+struct EmptyMember {
+  uint64_t directory_id = 0;  // 0: the sender is no such member
+  uint64_t proof = 0;         // ShortProof of its id, name, member list, token and join secret
+  Consent consent = Consent::kNothing;
+
+  bool operator==(const EmptyMember&) const = default;
+};
+
+// The first 64 bits of a JoinProof; 0 for a text that is none.
+uint64_t ShortProof(std::string_view proof);
 
 // What one end says about itself and about the member that it addresses. An id of 0 is not known.
 struct PeerIdentity {
@@ -58,6 +91,11 @@ struct PeerIdentity {
   BootstrapId bootstrap = {};
   Published published = Published::kUnknown;
   Published to_published = Published::kUnknown;
+  Activity activity = Activity::kUntold;
+  // Only during a failover: the last entry that the member has from its former cluster.
+  uint64_t log_term = 0;
+  uint64_t log_index = 0;
+  EmptyMember empty = {};  // only with Activity::kSeeksCluster
 
   bool operator==(const PeerIdentity&) const = default;
 };

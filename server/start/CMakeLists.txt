@@ -3,22 +3,22 @@ etcdd_library(
   SOURCES
     applied_revision.cc
     bootstrap.cc
-    bootstrap_id_file.cc
     cluster_release.cc
     damage.cc
     downgrade_in_log.cc
     force_new_cluster.cc
     join.cc
+    peer_questions.cc
   HEADERS
     applied_revision.h
     bootstrap.h
-    bootstrap_id_file.h
     cluster_release.h
     damage.h
     downgrade_in_log.h
     force_new_cluster.h
     host.h
     join.h
+    peer_questions.h
     stop_reason.h
   DEPENDS
     absl::status

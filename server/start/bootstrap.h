@@ -20,6 +20,7 @@
 #include "server/consensus/log_storage.h"
 #include "server/membership/etcd_release.h"
 #include "server/membership/member.h"
+#include "server/membership/peer_identity.h"
 #include "wal/wal.h"
 
 namespace etcdd::server {
@@ -31,6 +32,8 @@ struct JoinedCluster {
   std::vector<membership::Member> members;  // this one included
   // The etcd by whose rules it lives, unless they are etcdd's own.
   std::optional<membership::Release> release = std::nullopt;
+  // The history that it joins. A cluster of etcd or of an etcdd before 1.0 has no id.
+  membership::BootstrapId bootstrap_id = {membership::BootstrapId::State::kMissing};
 };
 
 struct BootstrapOptions {

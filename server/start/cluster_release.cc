@@ -6,13 +6,13 @@
 #include <utility>
 #include <vector>
 
-#include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
 #include "server/config/version.h"
 #include "server/membership/cluster_version.h"
+#include "server/membership/legacy_answers.h"
 #include "server/membership/peer_version.h"
 
 namespace etcdd::server {
@@ -34,24 +34,28 @@ std::vector<membership::Member> OthersOf(const membership::Cluster& cluster, con
 }
 
 std::optional<membership::Version> RunningLevel(const std::vector<membership::Member>& others,
-                                                Timeouts timeouts, AskPeer ask) {
-  const auto running = FindRunningRelease(others, timeouts, ask).value_or(std::nullopt);
+                                                Timeouts timeouts, PeerScope peers) {
+  const auto running = FindRunningRelease(others, timeouts, peers).value_or(std::nullopt);
   return running.has_value() ? std::optional(running->level) : std::nullopt;
 }
 
-// Every start asks this. Members that are cut off share one second, and each gets what a longer
+// Every start asks this. Members that are cut off delay it by half a second, and by what a longer
 // election timeout adds.
-bool AnyRunsEtcd37(const std::vector<membership::Member>& others, Timeouts timeouts, AskPeer ask) {
-  int64_t urls = 0;
-  for (const membership::Member& other : others) urls += std::ssize(other.peer_urls);
-  const absl::Duration timeout = absl::Seconds(1) / std::max<int64_t>(urls, 2) +
-                                 (timeouts.QuestionAtStart() - absl::Seconds(1));
-  return std::ranges::any_of(others, [&](const membership::Member& other) {
-    const auto reply = ask(other.peer_urls, membership::VersionQuestion(other.id), timeout);
-    const auto version = reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
-    return version.has_value() && !version->is_etcdd &&
-           membership::ParseVersion(version->release) == membership::kOwnLevel;
-  });
+bool AnyRunsEtcd37(const std::vector<membership::Member>& others, Timeouts timeouts,
+                   PeerScope peers) {
+  const absl::Duration timeout = timeouts.QuestionAtStart() - absl::Milliseconds(500);
+  bool found = false;
+  const auto take = [&found](const PeerAnswer& answer) {
+    const auto version = answer.ok() ? membership::ParsePeerVersion(*answer) : std::nullopt;
+    found = version.has_value() && !version->is_etcdd &&
+            membership::ParseVersion(version->release) == membership::kOwnLevel;
+  };
+  PeerQuestions questions(peers);
+  for (const membership::Member& other : others) {
+    questions.Ask(other.peer_urls, membership::VersionQuestion(other.id), timeout, take);
+  }
+  questions.WaitUntil([&found] { return found; });
+  return found;
 }
 
 // Whether this member and those with the peer URLs in `waiting` could elect a leader. So the only
@@ -70,16 +74,11 @@ bool AreMajority(const membership::Cluster& cluster, const std::vector<membershi
 // that guessed could apply the log differently from the others.
 absl::StatusOr<std::optional<membership::Release>> AwaitRunningRelease(
     const membership::Cluster& cluster, const std::vector<membership::Member>& others,
-    Timeouts timeouts, AskPeer ask, WaitForOthers wait) {
+    Timeouts timeouts, PeerScope peers, WaitForOthers wait) {
   for (bool first = true; !others.empty(); first = false) {
     std::set<std::vector<std::string>> waiting;
-    const auto ask_and_note = [&](const std::vector<std::string>& urls, PeerRequest request,
-                                  absl::Duration timeout) {
-      absl::StatusOr<PeerReply> reply = ask(urls, std::move(request), timeout);
-      if (reply.ok() && reply->body.starts_with(kWaitsForRelease)) waiting.insert(urls);
-      return reply;
-    };
-    ETCDD_ASSIGN_OR_RETURN(const auto running, FindRunningRelease(others, timeouts, ask_and_note));
+    ETCDD_ASSIGN_OR_RETURN(const auto running,
+                           FindRunningRelease(others, timeouts, peers, &waiting));
     if (running.has_value()) return running;
     if (AreMajority(cluster, others, waiting)) break;
     if (first) {
@@ -106,13 +105,13 @@ absl::Status LeaveEtcd34(base::FileSystem& fs, const DataDir& dir) {
 
 bool WaitForRelease(Host& host) {
   constexpr absl::Duration kInterval = absl::Milliseconds(200);
-  host.RefuseWith(kWaitsForRelease);
+  host.RefuseWith(membership::Activity::kWaitsForRelease, membership::kWaitsForReleaseSentence);
   return host.Wait(kInterval);
 }
 
 absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
-    AskPeer ask, WaitForOthers wait) {
+    PeerScope peers, WaitForOthers wait) {
   const DataDir dir(config.data_dir, config.wal_dir);
   const Timeouts timeouts = config.timeouts();
   const absl::StatusOr<std::string> text = ClusterRelease(fs, dir);
@@ -123,7 +122,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
   // An empty file means etcd 3.4, unless it was cut: then the storage or the others know better.
   if (restarted && named.has_value() && named->level == membership::kEtcd34) {
     const auto level =
-        version.has_value() ? version : RunningLevel(OthersOf(cluster, config), timeouts, ask);
+        version.has_value() ? version : RunningLevel(OthersOf(cluster, config), timeouts, peers);
     damaged = level > membership::kEtcd34 && level < membership::kOwnLevel;
   }
   const bool names_own_level = named.has_value() && named->level == membership::kOwnLevel;
@@ -138,9 +137,9 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     const std::vector<membership::Member> others = OthersOf(cluster, config);
     // A cluster of etcdd has version 3.0 until all its members have answered once.
     const bool must_know = !damaged && version >= membership::kEtcd34;
-    ETCDD_ASSIGN_OR_RETURN(running, must_know
-                                        ? AwaitRunningRelease(cluster, others, timeouts, ask, wait)
-                                        : FindRunningRelease(others, timeouts, ask));
+    ETCDD_ASSIGN_OR_RETURN(running,
+                           must_know ? AwaitRunningRelease(cluster, others, timeouts, peers, wait)
+                                     : FindRunningRelease(others, timeouts, peers));
     if (damaged && !others.empty() && !running.has_value()) {
       return absl::FailedPreconditionError(absl::StrCat(
           dir.EtcdClusterFile(), " is damaged, and no other member answers. Start one first"));
@@ -155,7 +154,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
 }
 
 absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
-    const Config& config, const membership::Cluster& cluster, bool restored, AskPeer ask,
+    const Config& config, const membership::Cluster& cluster, bool restored, PeerScope peers,
     WaitForOthers wait) {
   const std::vector<membership::Member> others = OthersOf(cluster, config);
   const bool must_know = membership::ParseVersion(cluster.version()) < membership::kOwnLevel;
@@ -165,11 +164,11 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
   if (others.empty()) return writer;
   const Timeouts timeouts = config.timeouts();
   ETCDD_ASSIGN_OR_RETURN(auto running,
-                         must_know ? AwaitRunningRelease(cluster, others, timeouts, ask, wait)
-                                   : FindRunningRelease(others, timeouts, ask));
+                         must_know ? AwaitRunningRelease(cluster, others, timeouts, peers, wait)
+                                   : FindRunningRelease(others, timeouts, peers));
   // The others know better: the downgrade may have begun or ended since this member stopped.
   const std::optional<bool> said =
-      running.has_value() ? AskDowngrade(others, timeouts, ask) : std::nullopt;
+      running.has_value() ? AskDowngrade(others, timeouts, peers) : std::nullopt;
   if (!restored && said.value_or(cluster.downgrade().enabled)) {
     return absl::FailedPreconditionError(
         "the cluster is being downgraded, so the data was not taken over. Start etcd again, and "
@@ -190,16 +189,15 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   }
   membership::Cluster cluster(member.cluster_id, member.member_id);
   ETCDD_RETURN_IF_ERROR(cluster.Restore(storage));
-  const auto ask_anyone = absl::bind_front(&Host::Ask, &host);
-  const auto ask = InCluster(member.cluster_id, ask_anyone);
+  const PeerScope peers = InCluster(member.cluster_id, host);
   // The peers of a member that `auto` has restored are empty, and wait for this one.
   const bool has_peers = member.restarted && !(config.IsAuto() && fs.Exists(RestoredMarkPath(dir)));
-  ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, has_peers, ask,
+  ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, has_peers, peers,
                                                        [&host] { return WaitForRelease(host); }));
   // A note in the log would come behind all that etcd has written while this member was away.
   const bool may_meet_etcd = !release.has_value() && !cluster.met_etcd() &&
                              cluster.feature_level() == 0 && !config.force_new_cluster;
-  if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), config.timeouts(), ask)) {
+  if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), config.timeouts(), peers)) {
     release = membership::NewestRelease(membership::kOwnLevel);
     ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*release)));
   }

@@ -5,7 +5,6 @@
 // Blocks; runs before the loop does.
 
 #include <optional>
-#include <string_view>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
@@ -18,12 +17,9 @@
 
 namespace etcdd::server {
 
-// What a member answers, with status 503, while it waits to learn the release. When a majority says
-// so, the cluster was stopped as a whole and goes on by etcdd's own rules.
-inline constexpr std::string_view kWaitsForRelease =
-    "this member waits to learn which release the others run";
-
-// Lets some time pass and answers kWaitsForRelease meanwhile. False: the process is to stop.
+// Lets some time pass, and tells Activity::kWaitsForRelease meanwhile. When a majority tells that,
+// the cluster was stopped as a whole and goes on by etcdd's own rules. False: the process is to
+// stop.
 using WaitForOthers = absl::FunctionRef<bool()>;
 bool WaitForRelease(Host& host);
 
@@ -37,13 +33,13 @@ bool WaitForRelease(Host& host);
 // etcdd cannot work with. Cancelled: `wait` gave up.
 absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
-    AskPeer ask, WaitForOthers wait);
+    PeerScope peers, WaitForOthers wait);
 
 // The same for a directory of etcd that is not converted yet. FailedPrecondition also: the cluster
 // is being downgraded. `restored`: the directory was just made from a backup, whose downgrade was
 // that of another cluster.
 absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
-    const Config& config, const membership::Cluster& cluster, bool restored, AskPeer ask,
+    const Config& config, const membership::Cluster& cluster, bool restored, PeerScope peers,
     WaitForOthers wait);
 
 // ReleaseToFollow for a member whose log is open. `taken_over`: what ReleaseToTakeOver said at this

@@ -1,8 +1,8 @@
 #pragma once
 
 // What a member needs of the machine while no server runs: files, time and the other members. A
-// start and a repair are straight code that blocks in Ask and Wait. The daemon turns its loop
-// there; the simulator lets virtual time pass.
+// start and a repair are straight code that blocks in AwaitAnswer and Wait. The daemon turns its
+// loop there; the simulator lets virtual time pass.
 //
 // Confined to the thread that starts the member. A host serves one start or one repair.
 
@@ -20,10 +20,12 @@
 #include "server/config/config.h"
 #include "server/consensus/transport.h"
 #include "server/membership/peer_client.h"
+#include "server/start/peer_questions.h"
 
 namespace etcdd::server {
 
-class Host {
+// Questions to peers require Listen.
+class Host : public PeerNetwork {
  public:
   // Who this member says it is.
   struct Identity {
@@ -38,8 +40,6 @@ class Host {
     uint64_t device = 0;  // 0: the path does not exist
   };
 
-  virtual ~Host() = default;
-
   virtual base::FileSystem& fs() = 0;
   virtual Location Locate(const std::string& path) = 0;
   virtual const base::Clock& clock() = 0;
@@ -49,13 +49,11 @@ class Host {
 
   // Binds the peer URLs; whoever asks there gets status 503. A second call does nothing.
   virtual absl::Status Listen(const Config& config) = 0;
-  // The text that goes with that status from now on.
-  virtual void RefuseWith(std::string_view text) = 0;
+  // What goes with that status from now on. Peers act on `activity`. People read `text`, and so do
+  // releases before 1.2.
+  virtual void RefuseWith(membership::Activity activity, std::string_view text) = 0;
   // The cluster of a member that has dialled these URLs since the last call; 0: none has.
   virtual uint64_t TakeCallingCluster() = 0;
-  // Asks at the first of `urls` that answers, and waits for it. Requires: Listen.
-  virtual absl::StatusOr<PeerReply> Ask(std::vector<std::string> urls, PeerRequest request,
-                                        absl::Duration timeout) = 0;
   // Whether two lists of URLs lead to the same places, in any order.
   virtual bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) = 0;
 

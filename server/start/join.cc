@@ -28,9 +28,15 @@ absl::Duration JoinTimeout(Timeouts timeouts) { return timeouts.QuestionWithRequ
 struct RemoteCluster {
   uint64_t cluster_id = 0;
   std::vector<Member> members;
+  membership::BootstrapId bootstrap_id;
 };
 
-// Every peer URL but this member's own, sorted: they are asked in this order.
+// A forced or restored cluster may have the id of its origin.
+bool MayShareHistory(const membership::BootstrapId& a, const membership::BootstrapId& b) {
+  return !a.known() || !b.known() || a.value == b.value;
+}
+
+// Every peer URL but this member's own, sorted.
 std::vector<std::string> OtherPeerUrls(const Config& config) {
   std::vector<std::string> urls;
   for (const Member& member : OtherMembers(config)) {
@@ -40,9 +46,13 @@ std::vector<std::string> OtherPeerUrls(const Config& config) {
   return urls;
 }
 
-absl::StatusOr<RemoteCluster> AskMembers(const std::string& url, absl::Duration timeout,
-                                         AskPeer ask) {
-  auto reply = ask({url}, PeerRequest{"GET", "/members", {}, {}, {}}, timeout);
+PeerRequest MembersQuestion(uint64_t cluster_id = 0) {
+  PeerRequest question{"GET", "/members", {}, {}, {}};
+  question.cluster_id = cluster_id;
+  return question;
+}
+
+absl::StatusOr<RemoteCluster> ReadMembers(const std::string& url, PeerAnswer reply) {
   if (reply.ok() && reply->status != 200) {
     reply = absl::UnavailableError(absl::StrCat(url, " answered with status ", reply->status));
   }
@@ -56,15 +66,18 @@ absl::StatusOr<RemoteCluster> AskMembers(const std::string& url, absl::Duration 
   if (!members.ok() || members->empty() || cluster_id == 0) {
     return absl::UnavailableError(absl::StrCat(url, " names no members of its cluster yet"));
   }
-  return RemoteCluster{cluster_id, *std::move(members)};
+  return RemoteCluster{cluster_id, *std::move(members), reply->sender.bootstrap};
 }
 
 // A peer answers this only after a linearizable read. So one that answers does not lag.
-std::optional<bool> AskDowngradeAt(const std::vector<std::string>& urls, absl::Duration timeout,
-                                   AskPeer ask, uint64_t member_id = 0) {
+PeerRequest DowngradeQuestion(uint64_t cluster_id, uint64_t member_id = 0) {
   PeerRequest question{"GET", "/downgrade/enabled", {}, {}, {}};
+  question.cluster_id = cluster_id;
   question.member_id = member_id;
-  const auto reply = ask(urls, std::move(question), timeout);
+  return question;
+}
+
+std::optional<bool> ReadDowngrade(const PeerAnswer& reply) {
   if (!reply.ok() || reply->status != 200) return std::nullopt;
   if (reply->body != "true" && reply->body != "false") return std::nullopt;
   return reply->body == "true";
@@ -184,61 +197,146 @@ Offer LikeliestOffer(const Config& config, const std::vector<Offer>& offers) {
 
 // A peer that lags may list the member that had this one's URL before, or none at all. So a peer
 // that is up to date speaks for its cluster. If that cluster has no place for this member, a peer
-// of another cluster may still have one. The first round is short, so that a peer that is cut off
-// costs little.
-absl::StatusOr<Offer> FindOffer(const Config& config, AskPeer ask, SameUrls same) {
-  const std::vector<std::string> urls = OtherPeerUrls(config);
-  const Timeouts timeouts = config.timeouts();
-  absl::Status silence = absl::UnavailableError("no peer URL to ask");
-  std::map<uint64_t, Offer> refusals;             // by cluster
-  std::map<std::string, RemoteCluster> unproved;  // by URL
-  for (const absl::Duration timeout : {timeouts.QuestionAtStart(), JoinTimeout(timeouts)}) {
-    for (const std::string& url : urls) {
-      absl::StatusOr<RemoteCluster> cluster = AskMembers(url, timeout, ask);
-      if (!cluster.ok()) silence = cluster.status();
-      if (!cluster.ok() || refusals.contains(cluster->cluster_id)) continue;
-      unproved[url] = *cluster;
-      if (WaitsForThisMember(config, *cluster, same)) continue;
-      const auto ask_cluster = InCluster(cluster->cluster_id, ask);
-      const std::optional<bool> downgrading = AskDowngradeAt({url}, timeout, ask_cluster);
-      if (!downgrading.has_value()) continue;
-      cluster = AskMembers(url, timeout, ask_cluster);
-      if (!cluster.ok()) continue;
-      Offer offer = MakeOffer(config, *cluster, downgrading, same);
-      if (offer.own_id.ok()) return offer;
-      refusals.emplace(cluster->cluster_id, std::move(offer));
+// of another cluster or history may still have one.
+class OfferSearch {
+ public:
+  OfferSearch(const Config& config, PeerScope peers, SameUrls same)
+      : config_(config), same_(same), questions_(peers) {}
+
+  // The first round is short, so that a question that was lost is soon repeated.
+  absl::StatusOr<Offer> Run() {
+    const Timeouts timeouts = config_.timeouts();
+    for (const absl::Duration timeout : {timeouts.QuestionAtStart(), JoinTimeout(timeouts)}) {
+      timeout_ = timeout;
+      for (const std::string& url : OtherPeerUrls(config_)) AskForList(url);
+      questions_.WaitUntil([this] { return accepted_.has_value(); });
+      if (accepted_.has_value()) return *accepted_;
     }
+    std::vector<Offer> offers = refusals_;
+    for (const auto& [url, cluster] : unproved_) {
+      if (!HasRefused(cluster)) offers.push_back(MakeOffer(config_, cluster, std::nullopt, same_));
+    }
+    if (!offers.empty()) return LikeliestOffer(config_, offers);
+    return absl::UnavailableError(
+        absl::StrCat("cannot fetch cluster info from peer urls: ", silence_.message()));
   }
-  std::vector<Offer> offers;
-  for (auto& [id, refusal] : refusals) offers.push_back(refusal);
-  for (auto& [url, cluster] : unproved) {
-    if (refusals.contains(cluster.cluster_id)) continue;
-    offers.push_back(MakeOffer(config, std::move(cluster), std::nullopt, same));
+
+ private:
+  void AskForList(const std::string& url) {
+    questions_.Ask({url}, MembersQuestion(), timeout_, [this, url](const PeerAnswer& answer) {
+      const absl::StatusOr<RemoteCluster> cluster = ReadMembers(url, answer);
+      if (!cluster.ok()) silence_ = cluster.status();
+      if (!cluster.ok() || HasRefused(*cluster)) return;
+      unproved_[url] = *cluster;
+      if (!WaitsForThisMember(config_, *cluster, same_)) return AskForProof(url);
+      if (IsOneOfTwoVoters(*cluster, url)) {
+        accepted_ = MakeOffer(config_, *cluster, std::nullopt, same_);
+      }
+    });
   }
-  if (!offers.empty()) return LikeliestOffer(config, offers);
-  return absl::UnavailableError(
-      absl::StrCat("cannot fetch cluster info from peer urls: ", silence.message()));
-}
+
+  void AskForProof(const std::string& url) {
+    const auto take = [this, url](const PeerAnswer& answer) {
+      const std::optional<bool> downgrading = ReadDowngrade(answer);
+      if (downgrading.has_value()) AskForCurrentList(url, *downgrading);
+    };
+    questions_.Ask({url}, DowngradeQuestion(unproved_[url].cluster_id), timeout_, take);
+  }
+
+  void AskForCurrentList(const std::string& url, bool downgrading) {
+    const auto take = [this, url, downgrading](const PeerAnswer& answer) {
+      const absl::StatusOr<RemoteCluster> cluster = ReadMembers(url, answer);
+      if (!cluster.ok() || HasRefused(*cluster)) return;
+      Offer offer = MakeOffer(config_, *cluster, downgrading, same_);
+      if (offer.own_id.ok()) {
+        accepted_ = std::move(offer);
+      } else {
+        refusals_.push_back(std::move(offer));
+      }
+    };
+    questions_.Ask({url}, MembersQuestion(unproved_[url].cluster_id), timeout_, take);
+  }
+
+  // Nothing is committed without such a peer, so no other one knows more.
+  static bool IsOneOfTwoVoters(const RemoteCluster& cluster, const std::string& url) {
+    const auto votes_at_url = [&url](const Member& member) {
+      return !member.is_learner && !member.client_urls.empty() && member.HasAnyOf({url});
+    };
+    return std::ranges::count(cluster.members, false, &Member::is_learner) == 2 &&
+           std::ranges::any_of(cluster.members, votes_at_url);
+  }
+
+  bool HasRefused(const RemoteCluster& cluster) const {
+    return std::ranges::any_of(refusals_, [&cluster](const Offer& refusal) {
+      return refusal.cluster.cluster_id == cluster.cluster_id &&
+             MayShareHistory(refusal.cluster.bootstrap_id, cluster.bootstrap_id);
+    });
+  }
+
+  const Config& config_;
+  const SameUrls same_;
+  PeerQuestions questions_;
+  absl::Duration timeout_;  // of each question in this round
+  std::optional<Offer> accepted_;
+  std::vector<Offer> refusals_;                    // of peers that are up to date
+  std::map<std::string, RemoteCluster> unproved_;  // by URL
+  absl::Status silence_ = absl::UnavailableError("no peer URL to ask");
+};
 
 struct OtherMember {
   Member member;
-  std::optional<PeerVersion> version;  // nullopt: it does not answer
+  std::optional<PeerVersion> version = std::nullopt;  // nullopt: it does not answer
+  membership::PeerIdentity identity = {};
 };
 
-std::optional<PeerVersion> AskVersion(const Member& member, absl::Duration timeout, AskPeer ask) {
-  const auto reply = ask(member.peer_urls, membership::VersionQuestion(member.id), timeout);
-  return reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
+// Asks those of `others` that have not told their version yet.
+void AskVersions(PeerScope peers, absl::Duration timeout, std::vector<OtherMember>* others) {
+  PeerQuestions questions(peers);
+  for (OtherMember& other : *others) {
+    if (other.version.has_value()) continue;
+    const auto take = [&other](const PeerAnswer& answer) {
+      if (!answer.ok()) return;
+      other.version = membership::ParsePeerVersion(*answer);
+      other.identity = answer->sender;
+    };
+    questions.Ask(other.member.peer_urls, membership::VersionQuestion(other.member.id), timeout,
+                  take);
+  }
+  questions.WaitForAll();
 }
 
-std::vector<OtherMember> AskVersions(const RemoteCluster& cluster, uint64_t own_id,
-                                     Timeouts timeouts, AskPeer ask) {
+// A silent member gets more time only if the join would fail without its answer: when nobody has
+// told the cluster's version, or when the cluster has members of etcd.
+std::vector<OtherMember> AskVersionsToJoin(const RemoteCluster& cluster, uint64_t own_id,
+                                           Timeouts timeouts, PeerNetwork& network) {
   std::vector<OtherMember> others;
   for (const Member& member : cluster.members) {
-    if (member.id != own_id) {
-      others.push_back({member, AskVersion(member, JoinTimeout(timeouts), ask)});
+    if (member.id != own_id) others.push_back({member});
+  }
+  for (const absl::Duration timeout : {timeouts.QuestionAtStart(), JoinTimeout(timeouts)}) {
+    AskVersions(InCluster(cluster.cluster_id, network), timeout, &others);
+    bool knows_cluster_version = false;
+    bool has_etcd = false;
+    for (OtherMember& other : others) {
+      if (!MayShareHistory(cluster.bootstrap_id, other.identity.bootstrap)) other.version.reset();
+      if (!other.version.has_value()) continue;
+      knows_cluster_version |= other.version->cluster.has_value();
+      has_etcd |= !other.version->is_etcdd;
     }
+    if (knows_cluster_version && !has_etcd) break;
   }
   return others;
+}
+
+// The peer that has made the offer may run an older release, or may have lost its id.
+membership::BootstrapId HistoryToJoin(const RemoteCluster& cluster,
+                                      const std::vector<OtherMember>& others) {
+  if (cluster.bootstrap_id.known()) return cluster.bootstrap_id;
+  std::vector<membership::BootstrapId> told;
+  for (const OtherMember& other : others) {
+    if (other.version.has_value()) told.push_back(other.identity.bootstrap);
+  }
+  return membership::CommonBootstrapId(told);
 }
 
 std::string Describe(const Member& member) {
@@ -252,7 +350,7 @@ absl::StatusOr<Release> FindRelease(const std::vector<OtherMember>& others) {
   std::optional<Release> common;
   std::string who_named_it;
   bool any_etcd = false;
-  for (const auto& [member, version] : others) {
+  for (const auto& [member, version, identity] : others) {
     if (!version.has_value()) continue;
     const std::string who =
         absl::StrCat(Describe(member), " runs ", version->is_etcdd ? "etcdd as " : "", "etcd ",
@@ -294,7 +392,7 @@ absl::Status CheckVersions(const std::vector<OtherMember>& others, bool downgrad
     highest = lowest;
   }
   bool any = false;
-  for (const auto& [member, answer] : others) {
+  for (const auto& [member, answer, identity] : others) {
     if (answer.has_value()) ETCDD_RETURN_IF_ERROR(mvcc::CheckFeatureLevel(answer->feature_level));
     if (!answer.has_value() || !answer->cluster.has_value()) continue;
     const Version* const version = &*answer->cluster;
@@ -326,13 +424,17 @@ std::vector<Member> OtherMembers(const Config& config) {
   return others;
 }
 
-absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask) {
+absl::Status CheckNotBootstrapped(const Config& config, PeerScope peers) {
   const uint64_t own = membership::MakeMemberId(UrlTexts(config.initial_advertise_peer_urls),
                                                 config.initial_cluster_token);
   // The first peer that lists this member decides. A peer that lags does not list a member that was
   // just added, nor does one of another cluster.
-  for (const std::string& url : OtherPeerUrls(config)) {
-    const auto cluster = AskMembers(url, config.timeouts().QuestionAtStart(), ask);
+  std::vector<std::vector<std::string>> urls;
+  for (const std::string& url : OtherPeerUrls(config)) urls.push_back({url});
+  const std::vector<PeerAnswer> answers =
+      AskEach(peers, urls, MembersQuestion(), config.timeouts().QuestionAtStart());
+  for (size_t at = 0; at < urls.size(); ++at) {
+    const auto cluster = ReadMembers(urls[at].front(), answers[at]);
     if (cluster.ok() && std::ranges::count(cluster->members, own, &Member::id) > 0) {
       return CheckNeverStarted(config, *cluster, own);
     }
@@ -340,28 +442,36 @@ absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask) {
   return absl::OkStatus();
 }
 
-absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id, AskPeer ask) {
+absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id, PeerScope peers) {
   const absl::Duration timeout = config.timeouts().QuestionAtStart();
+  PeerQuestions questions(peers);
+  std::string running;  // the URL of a peer that has a quorum
   for (const std::string& url : OtherPeerUrls(config)) {
-    const auto cluster = AskMembers(url, timeout, ask);
-    if (!cluster.ok() || CheckNeverStarted(config, *cluster, member_id).ok()) continue;
-    if (!AskDowngradeAt({url}, timeout, ask).has_value()) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        config.data_dir, " was restored from a backup, salvaged or imported, and has not served ",
-        "yet, but ", url, " still runs the former cluster. To restore, stop all members, restore ",
-        "all, and then start them. To keep the data of the others, replace this member"));
+    const auto take_read = [&running, url](const PeerAnswer& answer) {
+      if (ReadDowngrade(answer).has_value()) running = url;
+    };
+    questions.Ask({url}, MembersQuestion(), timeout, [&, url, take_read](const PeerAnswer& answer) {
+      const auto cluster = ReadMembers(url, answer);
+      if (!cluster.ok() || CheckNeverStarted(config, *cluster, member_id).ok()) return;
+      questions.Ask({url}, DowngradeQuestion(cluster->cluster_id), timeout, take_read);
+    });
   }
-  return absl::OkStatus();
+  questions.WaitUntil([&running] { return !running.empty(); });
+  if (running.empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      config.data_dir, " was restored from a backup, salvaged or imported, and has not served ",
+      "yet, but ", running, " still runs the former cluster. To restore, stop all members, ",
+      "restore all, and then start them. To keep the data of the others, replace this member"));
 }
 
-absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, SameUrls same) {
+absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, PeerScope peers, SameUrls same) {
   const Timeouts timeouts = config.timeouts();
-  ETCDD_ASSIGN_OR_RETURN(const Offer offer, FindOffer(config, ask, same));
+  ETCDD_ASSIGN_OR_RETURN(const Offer offer, OfferSearch(config, peers, same).Run());
   ETCDD_ASSIGN_OR_RETURN(const uint64_t own, offer.own_id);
   const RemoteCluster* const cluster = &offer.cluster;
   ETCDD_RETURN_IF_ERROR(CheckLearners(config, *cluster));
   const std::vector<OtherMember> others =
-      AskVersions(*cluster, own, timeouts, InCluster(cluster->cluster_id, ask));
+      AskVersionsToJoin(*cluster, own, timeouts, *peers.network);
   ETCDD_ASSIGN_OR_RETURN(const Release release, FindRelease(others));
   if (release.level == membership::kEtcd34 && !config.join_etcd_cluster) {
     return absl::FailedPreconditionError(
@@ -370,6 +480,7 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
   }
   ETCDD_RETURN_IF_ERROR(CheckVersions(others, offer.downgrading.value_or(false)));
   JoinedCluster joined{cluster->cluster_id, own, cluster->members};
+  joined.bootstrap_id = HistoryToJoin(*cluster, others);
   const bool beside_etcd = std::ranges::any_of(others, [](const OtherMember& other) {
     return other.version.has_value() && !other.version->is_etcdd;
   });
@@ -377,13 +488,17 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
   return joined;
 }
 
-absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Member>& others,
-                                                          Timeouts timeouts, AskPeer ask) {
+absl::StatusOr<std::optional<Release>> FindRunningRelease(
+    const std::vector<Member>& others, Timeouts timeouts, PeerScope peers,
+    std::set<std::vector<std::string>>* waiting) {
   std::vector<OtherMember> running;
-  for (const Member& member : others) {
-    auto version = AskVersion(member, timeouts.QuestionAtStart(), ask);
-    if (version.has_value()) running.push_back({member, std::move(version)});
+  for (const Member& member : others) running.push_back({member});
+  AskVersions(peers, timeouts.QuestionAtStart(), &running);
+  for (const OtherMember& other : running) {
+    const bool waits = other.identity.activity == membership::Activity::kWaitsForRelease;
+    if (waits && waiting != nullptr) waiting->insert(other.member.peer_urls);
   }
+  std::erase_if(running, [](const OtherMember& other) { return !other.version.has_value(); });
   if (running.empty()) return std::nullopt;
   absl::StatusOr<Release> release = FindRelease(running);
   if (release.ok() && release->level != membership::kEtcd34) return *release;
@@ -396,12 +511,16 @@ absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Memb
 }
 
 std::optional<bool> AskDowngrade(const std::vector<Member>& members, Timeouts timeouts,
-                                 AskPeer ask) {
+                                 PeerScope peers) {
+  PeerQuestions questions(peers);
+  std::optional<bool> enabled;
   for (const Member& member : members) {
-    const auto enabled = AskDowngradeAt(member.peer_urls, JoinTimeout(timeouts), ask, member.id);
-    if (enabled.has_value()) return enabled;
+    questions.Ask(member.peer_urls, DowngradeQuestion(peers.cluster_id, member.id),
+                  JoinTimeout(timeouts),
+                  [&enabled](const PeerAnswer& answer) { enabled = ReadDowngrade(answer); });
   }
-  return std::nullopt;
+  questions.WaitUntil([&enabled] { return enabled.has_value(); });
+  return enabled;
 }
 
 }  // namespace etcdd::server

@@ -2,14 +2,14 @@
 
 // What a member without a WAL asks the others before it starts: whether it was here before, and,
 // when it joins, who they are and whether it can live with them (BOOT-003, BOOT-004, CLUS-013,
-// CLUS-043; peer-protocol.md section 7).
+// CLUS-043; peer-protocol.md section 7). Each function asks all its peers at the same time.
 //
 // Blocks; runs before the loop does.
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -19,19 +19,10 @@
 #include "server/config/config.h"
 #include "server/membership/peer_client.h"
 #include "server/start/bootstrap.h"
+#include "server/start/peer_questions.h"
 
 namespace etcdd::server {
 
-// Asks at the first of `urls` that answers, and waits for it.
-using AskPeer = absl::FunctionRef<absl::StatusOr<PeerReply>(
-    std::vector<std::string> urls, PeerRequest request, absl::Duration timeout)>;
-// Asks so that only members of this cluster can answer. What `ask` refers to outlives the result.
-inline auto InCluster(uint64_t cluster_id, AskPeer ask) {
-  return [=](std::vector<std::string> urls, PeerRequest request, absl::Duration timeout) {
-    request.cluster_id = cluster_id;
-    return ask(std::move(urls), std::move(request), timeout);
-  };
-}
 // Whether two lists of URLs lead to the same places, once their names are resolved. In any order.
 using SameUrls =
     absl::FunctionRef<bool(const std::vector<std::string>& a, const std::vector<std::string>& b)>;
@@ -41,25 +32,27 @@ std::vector<membership::Member> OtherMembers(const Config& config);
 
 // State `new`: an error when one of the others knows this member, with client URLs, already.
 // Others that do not answer know nothing.
-absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask);
+absl::Status CheckNotBootstrapped(const Config& config, PeerScope peers);
 
 // The first start on restored data: an error while the cluster in which this member has served
 // still has a quorum. Without one the restored members may go on, and refuse the others.
-absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id, AskPeer ask);
+absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id, PeerScope peers);
 
 // State `existing`. The errors are etcd's. So is the one of CheckNotBootstrapped, which etcd does
 // not look for here. Unlike etcd it does not trust the first peer: that one may lag, be cut off,
 // or belong to another cluster.
-absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, SameUrls same);
+absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, PeerScope peers, SameUrls same);
 
 // A restart on what may be etcd's data: the etcd by whose rules `others` live. An error when one of
 // them runs an etcd with which etcdd cannot be: what this member says in their log would end them
-// for good. Others that do not answer count as stopped; nullopt: none answers.
+// for good. Others that do not answer count as stopped; nullopt: none answers. `waiting` gets the
+// peer URLs of those that wait to learn the release themselves.
 absl::StatusOr<std::optional<membership::Release>> FindRunningRelease(
-    const std::vector<membership::Member>& others, Timeouts timeouts, AskPeer ask);
+    const std::vector<membership::Member>& others, Timeouts timeouts, PeerScope peers,
+    std::set<std::vector<std::string>>* waiting = nullptr);
 
 // Whether a downgrade is under way, by the first member that tells. nullopt: none does.
 std::optional<bool> AskDowngrade(const std::vector<membership::Member>& members, Timeouts timeouts,
-                                 AskPeer ask);
+                                 PeerScope peers);
 
 }  // namespace etcdd::server

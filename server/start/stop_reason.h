@@ -6,6 +6,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
+#include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
 
 namespace etcdd::server {
@@ -31,6 +32,13 @@ inline absl::Status RestartError(absl::string_view text) {
 }
 inline bool IsRestart(const absl::Status& status) {
   return status.GetPayload(kRestartPayload).has_value();
+}
+
+// ENOSPC or EDQUOT. The process waits for space, and starts the member again from its files. Only
+// the text of such an error passes through RocksDB.
+inline bool IsDiskFull(const absl::Status& status) {
+  return absl::StrContains(status.message(), "No space left on device") ||
+         absl::StrContains(status.message(), "Disk quota exceeded");
 }
 
 }  // namespace etcdd::server

@@ -5,6 +5,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "server/membership/legacy_answers.h"
 #include "server/net/http1/http1_client.h"
 #include "server/net/timer_queue.h"
 #include "server/transport/identity.h"
@@ -126,6 +127,7 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
   }
   void OnEnd() override {
     const auto self = shared_from_this();
+    if (reply_.status == 503) membership::TranslateLegacyAnswer(reply_.body, &reply_.sender);
     if (request_.cluster_id == 0) return Finish(std::move(reply_));
     membership::PeerIdentity& peer = pool_->PeerOf(client_);
     if (step_ == Step::kQuestion) {
@@ -167,7 +169,7 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
     if (verified.ok()) return Finish(std::move(answer_));
     reply_ = server::PeerReply();
     // A member that waits with leftover data knows better than we do what is wrong.
-    const bool waits = answer_.status == 503 && answer_.body.starts_with(server::kWaitsWithData);
+    const bool waits = answer_.sender.activity == membership::Activity::kWaitsWithData;
     const absl::string_view why =
         waits ? absl::StripAsciiWhitespace(answer_.body) : verified.message();
     OnFailed(absl::Status(verified.code(), absl::StrCat(url_, ": ", why)));

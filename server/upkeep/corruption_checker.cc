@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/membership/peer_hash.h"
 
 namespace etcdd::server {
 namespace {
@@ -32,6 +33,11 @@ std::optional<mvcc::HashKvResult> ParseAnswer(const PeerReply& reply) {
   return result;
 }
 
+bool IsAnswerOfStandby(const PeerReply& reply) {
+  return nlohmann::json::parse(reply.body, nullptr, /*allow_exceptions=*/false)
+      .contains(membership::kHashStandbyKey);
+}
+
 std::vector<std::string> IdTexts(const std::vector<uint64_t>& ids) {
   std::vector<std::string> texts;
   for (const uint64_t id : ids) texts.push_back(base::LogId(id));
@@ -51,31 +57,54 @@ CorruptionChecker::CorruptionChecker(Parts parts, CorruptionCheckOptions options
 
 void CorruptionChecker::Start() {
   if (options_.interval > absl::ZeroDuration()) {
-    Wait(options_.interval, &CorruptionChecker::CheckPeriodically);
+    Wait(options_.interval, &CorruptionChecker::CheckPeriodically,
+         &CorruptionChecker::CheckStandby);
   }
   if (options_.compact_hashes) {
-    Wait(options_.compact_hash_interval, &CorruptionChecker::CheckCompactHashes);
+    Wait(options_.compact_hash_interval, &CorruptionChecker::CheckCompactHashes,
+         &CorruptionChecker::CheckStandbyCompactHash);
   }
+  // No alarm records that a standby is corrupt, so it must find out again after a restart.
+  const bool has_checks =
+      options_.initial || options_.compact_hashes || options_.interval > absl::ZeroDuration();
+  if (has_checks && parts_.is_standby(parts_.member_id)) CheckStandby();
 }
 
 void CorruptionChecker::Stop() { stopped_ = true; }
 
-void CorruptionChecker::Wait(absl::Duration interval, void (CorruptionChecker::*check)()) {
-  parts_.strand->PostAfter(interval, lifetime_.Guard([this, interval, check] {
+void CorruptionChecker::Wait(absl::Duration interval, Check as_leader, Check as_standby) {
+  parts_.strand->PostAfter(interval, lifetime_.Guard([this, interval, as_leader, as_standby] {
     if (stopped_) return;
-    if (parts_.is_leader()) (this->*check)();
-    Wait(interval, check);
+    if (parts_.is_leader()) (this->*as_leader)();
+    if (parts_.is_standby(parts_.member_id)) (this->*as_standby)();
+    Wait(interval, as_leader, as_standby);
   }));
 }
 
-void CorruptionChecker::AskOthers(int64_t revision, absl::Duration took,
-                                  absl::AnyInvocable<void(Answers)> done) {
+std::vector<membership::Member> CorruptionChecker::OtherVoters() const {
+  std::vector<membership::Member> voters = parts_.others();
+  std::erase_if(voters, [](const membership::Member& member) { return member.is_learner; });
+  return voters;
+}
+
+void CorruptionChecker::DropStandbys(const mvcc::HashKvResult& own, Answers* answers) {
+  for (const Answer& answer : *answers) {
+    if (answer.is_standby && answer.hash.compact_revision == own.compact_revision &&
+        answer.hash.hash != own.hash) {
+      ETCDD_LOG(kError, "a standby holds other data than the leader; start it with an empty disk",
+                {{"member-id", base::LogId(answer.member_id)}});
+    }
+  }
+  std::erase_if(*answers, [](const Answer& answer) { return answer.is_standby; });
+}
+
+void CorruptionChecker::Ask(const std::vector<membership::Member>& others, int64_t revision,
+                            absl::Duration took, absl::AnyInvocable<void(Answers)> done) {
   struct Asked {
     Answers answers;
     size_t waiting = 0;
     absl::AnyInvocable<void(Answers)> done;
   };
-  const std::vector<membership::Member> others = parts_.others();
   if (others.empty()) return done({});
   auto asked = std::make_shared<Asked>();
   asked->waiting = others.size();
@@ -83,15 +112,21 @@ void CorruptionChecker::AskOthers(int64_t revision, absl::Duration took,
   PeerRequest request;
   request.path = "/members/hashkv";
   request.content_type = "application/json";
-  request.body = absl::StrCat("{\"revision\":", revision, "}");
   request.headers = {{"X-Etcd-Cluster-ID", base::LogId(parts_.cluster_id)}};
   for (const membership::Member& member : others) {
+    nlohmann::json body;
+    body["revision"] = revision;
+    if (member.is_learner) body[membership::kHashStandbyKey] = true;
+    request.body = body.dump();
     parts_.peers->AskMember(
         member, request, options_.answer_timeout + kSlowerHashFactor * took,
-        lifetime_.Guard([asked, id = member.id](absl::StatusOr<PeerReply> reply) {
+        lifetime_.Guard([this, asked, id = member.id,
+                         is_learner = member.is_learner](absl::StatusOr<PeerReply> reply) {
           auto hash = reply.ok() ? ParseAnswer(*reply) : std::nullopt;
           if (hash.has_value()) {
-            asked->answers.push_back({id, *hash});
+            // A standby of etcdd 1.1 does not say here that it is one.
+            const bool is_standby = IsAnswerOfStandby(*reply) || parts_.is_standby(id);
+            asked->answers.push_back({id, *hash, is_learner, is_standby});
           } else {
             ETCDD_LOG(
                 kWarn, "failed hash kv request",
@@ -113,36 +148,36 @@ void CorruptionChecker::CheckAtStart(absl::AnyInvocable<void(absl::Status)> done
   parts_.hash_kv(0, lifetime_.Guard([this, self, began, done = std::move(done)](
                                         absl::StatusOr<mvcc::HashKvResult> own) mutable {
     if (!own.ok()) return done(own.status());
-    AskOthers(own->hash_revision, parts_.clock->Monotonic() - began,
-              [self, own = *own, done = std::move(done)](Answers answers) mutable {
-                bool same = true;
-                for (const Answer& answer : answers) {
-                  if (answer.hash.compact_revision != own.compact_revision ||
-                      answer.hash.hash == own.hash) {
-                    continue;
-                  }
-                  same = false;
-                  ETCDD_LOG(kWarn, "found different hash values from remote peer",
-                            {{"local-member-id", self},
-                             {"local-member-revision", own.hash_revision},
-                             {"local-member-compact-revision", own.compact_revision},
-                             {"local-member-hash", own.hash},
-                             {"remote-peer-id", base::LogId(answer.member_id)},
-                             {"remote-peer-revision", answer.hash.revision},
-                             {"remote-peer-compact-revision", answer.hash.compact_revision},
-                             {"remote-peer-hash", answer.hash.hash}});
-                }
-                if (same) {
-                  ETCDD_LOG(
-                      kInfo, "initial corruption checking passed; no corruption",
-                      {{"local-member-id", self}, {"number-of-peers-checked", answers.size()}});
-                  return done(absl::OkStatus());
-                }
-                const absl::Status status =
-                    absl::DataLossError(absl::StrCat(self, " found data inconsistency with peers"));
-                ETCDD_LOG(kError, "checkInitialHashKV failed", {base::LogField(status)});
-                done(status);
-              });
+    Ask(OtherVoters(), own->hash_revision, parts_.clock->Monotonic() - began,
+        [self, own = *own, done = std::move(done)](Answers answers) mutable {
+          bool same = true;
+          for (const Answer& answer : answers) {
+            if (answer.hash.compact_revision != own.compact_revision ||
+                answer.hash.hash == own.hash) {
+              continue;
+            }
+            same = false;
+            ETCDD_LOG(kWarn, "found different hash values from remote peer",
+                      {{"local-member-id", self},
+                       {"local-member-revision", own.hash_revision},
+                       {"local-member-compact-revision", own.compact_revision},
+                       {"local-member-hash", own.hash},
+                       {"remote-peer-id", base::LogId(answer.member_id)},
+                       {"remote-peer-revision", answer.hash.revision},
+                       {"remote-peer-compact-revision", answer.hash.compact_revision},
+                       {"remote-peer-hash", answer.hash.hash}});
+          }
+          if (same) {
+            ETCDD_LOG(
+                kInfo, "initial corruption checking passed; no corruption",
+                {{"local-member-id", self}, {"number-of-peers-checked", answers.size()}});
+            return done(absl::OkStatus());
+          }
+          const absl::Status status =
+              absl::DataLossError(absl::StrCat(self, " found data inconsistency with peers"));
+          ETCDD_LOG(kError, "checkInitialHashKV failed", {base::LogField(status)});
+          done(status);
+        });
   }));
 }
 
@@ -157,10 +192,11 @@ void CorruptionChecker::CheckPeriodically() {
       checking_ = false;
       return;
     }
-    AskOthers(own->hash_revision, parts_.clock->Monotonic() - began,
-              [this, own = *own](Answers answers) {
-                HashAgain(std::make_shared<Round>(Round{own, std::move(answers)}));
-              });
+    Ask(parts_.others(), own->hash_revision, parts_.clock->Monotonic() - began,
+        [this, own = *own](Answers answers) {
+          DropStandbys(own, &answers);
+          HashAgain(std::make_shared<Round>(Round{own, std::move(answers)}));
+        });
   }));
 }
 
@@ -239,31 +275,35 @@ void CorruptionChecker::CheckNextCompactHash(std::vector<mvcc::HashKvResult> has
   }
   const mvcc::HashKvResult own = hashes.back();
   hashes.pop_back();
-  const size_t others = parts_.others().size();
+  const size_t voters = OtherVoters().size();
   // The others have it stored as well: nobody hashes anything.
-  AskOthers(own.hash_revision, absl::ZeroDuration(),
-            [this, own, others, hashes = std::move(hashes), checked](Answers answers) mutable {
-              if (stopped_) return;
-              std::erase_if(answers, [&own](const Answer& answer) {
-                return answer.hash.compact_revision != own.compact_revision;
-              });
-              const bool same = std::all_of(
-                  answers.begin(), answers.end(),
-                  [&own](const Answer& answer) { return answer.hash.hash == own.hash; });
-              if (!same) {
-                AlarmMinority(own, answers, others + 1);
-                return FinishCompactHashes(checked + 1);
-              }
-              if (answers.size() < others)
-                return CheckNextCompactHash(std::move(hashes), checked + 1);
-              // Equal here: equal at all compactions before.
-              compact_checked_ = own.hash_revision;
-              ETCDD_LOG(kInfo, "successfully checked hash on whole cluster",
-                        {{"number-of-peers-checked", answers.size()},
-                         {"revision", own.hash_revision},
-                         {"compactRevision", own.compact_revision}});
-              FinishCompactHashes(checked + 1);
-            });
+  Ask(parts_.others(), own.hash_revision, absl::ZeroDuration(),
+      [this, own, voters, hashes = std::move(hashes), checked](Answers answers) mutable {
+        if (stopped_) return;
+        std::erase_if(answers, [&own](const Answer& answer) {
+          return answer.hash.compact_revision != own.compact_revision;
+        });
+        DropStandbys(own, &answers);
+        // A learner that has not answered may be a standby, so nothing waits for it.
+        const size_t others =
+            voters + static_cast<size_t>(std::ranges::count(answers, true, &Answer::is_learner));
+        const bool same = std::all_of(
+            answers.begin(), answers.end(),
+            [&own](const Answer& answer) { return answer.hash.hash == own.hash; });
+        if (!same) {
+          AlarmMinority(own, answers, others + 1);
+          return FinishCompactHashes(checked + 1);
+        }
+        if (answers.size() < others)
+          return CheckNextCompactHash(std::move(hashes), checked + 1);
+        // Equal here: equal at all compactions before.
+        compact_checked_ = own.hash_revision;
+        ETCDD_LOG(kInfo, "successfully checked hash on whole cluster",
+                  {{"number-of-peers-checked", answers.size()},
+                   {"revision", own.hash_revision},
+                   {"compactRevision", own.compact_revision}});
+        FinishCompactHashes(checked + 1);
+      });
 }
 
 void CorruptionChecker::FinishCompactHashes(int checked) {
@@ -308,6 +348,40 @@ void CorruptionChecker::AlarmMinority(const mvcc::HashKvResult& own, const Answe
                {"quorum-exist", true}});
     for (const uint64_t id : ids) parts_.raise_alarm(id);
   }
+}
+
+// --- A standby's own checks ----------------------------------------------------------------------
+
+void CorruptionChecker::CheckStandby() {
+  if (std::exchange(checking_, true)) return;
+  const absl::Duration began = parts_.clock->Monotonic();
+  parts_.hash_kv(0, lifetime_.Guard([this, began](absl::StatusOr<mvcc::HashKvResult> own) {
+    const auto finish = [this] { checking_ = false; };
+    if (stopped_ || !own.ok()) return finish();
+    CompareWithVoters(*own, parts_.clock->Monotonic() - began, finish);
+  }));
+}
+
+void CorruptionChecker::CheckStandbyCompactHash() {
+  const std::vector<mvcc::HashKvResult> hashes = parts_.compaction_hashes();
+  if (hashes.empty() || std::exchange(checking_compact_, true)) return;
+  CompareWithVoters(hashes.back(), absl::ZeroDuration(), [this] { checking_compact_ = false; });
+}
+
+// A single voter that differs may be the corrupt one, so only a majority decides.
+void CorruptionChecker::CompareWithVoters(const mvcc::HashKvResult& own, absl::Duration took,
+                                          base::Task done) {
+  const std::vector<membership::Member> voters = OtherVoters();
+  Ask(voters, own.hash_revision, took,
+      [this, own, quorum = voters.size() / 2 + 1, done = std::move(done)](Answers answers) mutable {
+        std::map<uint32_t, size_t> voters_by_hash;
+        for (const Answer& answer : answers) {
+          if (stopped_ || answer.hash.compact_revision != own.compact_revision) continue;
+          if (++voters_by_hash[answer.hash.hash] != quorum) continue;
+          parts_.on_standby_compared(own.hash_revision, answer.hash.hash != own.hash);
+        }
+        done();
+      });
 }
 
 }  // namespace etcdd::server

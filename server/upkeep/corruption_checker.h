@@ -14,6 +14,9 @@
 //                   followers which lag are checked too
 // What differs raises the CORRUPT alarm, and the cluster takes no more writes.
 //
+// A standby is the exception: it causes no alarm, and counts towards no majority. It runs the
+// checks itself, against the voters, because it often lacks the revision that the leader asks for.
+//
 // Confined to `strand`.
 
 #include <cstdint>
@@ -41,6 +44,7 @@ struct CorruptionCheckOptions {
   absl::Duration compact_hash_interval = absl::Minutes(1);
   // How long the others have to answer, besides the time that their hashing takes.
   absl::Duration answer_timeout = absl::Seconds(7);
+  bool initial = false;  // the gate InitialCorruptCheck
 };
 
 class CorruptionChecker {
@@ -62,11 +66,15 @@ class CorruptionChecker {
     std::function<void(absl::AnyInvocable<void(absl::Status)> done)> linearizable_read;
     // Raises CORRUPT for a member; 0: it is not known which.
     std::function<void(uint64_t member_id)> raise_alarm;
+    // Whether a member, which may be this one, is known to be a standby.
+    std::function<bool(uint64_t member_id)> is_standby;
+    // Most voters have answered this standby with its own hash, or most with another one.
+    std::function<void(int64_t revision, bool differs)> on_standby_compared;
   };
   // Parts outlive the checker.
   CorruptionChecker(Parts parts, CorruptionCheckOptions options);
 
-  // An error when another member holds other data at this member's revision. Members that do not
+  // An error when a voter holds other data at this member's revision. Voters that do not
   // answer, are behind or have compacted further are skipped.
   void CheckAtStart(absl::AnyInvocable<void(absl::Status)> done);
 
@@ -78,14 +86,21 @@ class CorruptionChecker {
   struct Answer {
     uint64_t member_id;
     mvcc::HashKvResult hash;  // with the revision of the member's store
+    bool is_learner;
+    bool is_standby;
   };
   using Answers = std::vector<Answer>;
   struct Round;
+  using Check = void (CorruptionChecker::*)();
 
-  void Wait(absl::Duration interval, void (CorruptionChecker::*check)());
+  void Wait(absl::Duration interval, Check as_leader, Check as_standby);
+  std::vector<membership::Member> OtherVoters() const;
   // Runs `done` with what those said who could answer; `took` is how long this member's own hash
   // took, and theirs will.
-  void AskOthers(int64_t revision, absl::Duration took, absl::AnyInvocable<void(Answers)> done);
+  void Ask(const std::vector<membership::Member>& others, int64_t revision, absl::Duration took,
+           absl::AnyInvocable<void(Answers)> done);
+  // Removes the answers of standbys, and logs those that differ from `own`.
+  static void DropStandbys(const mvcc::HashKvResult& own, Answers* answers);
 
   void CheckPeriodically();
   void HashAgain(std::shared_ptr<Round> round);
@@ -96,6 +111,10 @@ class CorruptionChecker {
   void CheckNextCompactHash(std::vector<mvcc::HashKvResult> hashes, int checked);
   void FinishCompactHashes(int checked);
   void AlarmMinority(const mvcc::HashKvResult& own, const Answers& comparable, size_t members);
+
+  void CheckStandby();
+  void CheckStandbyCompactHash();
+  void CompareWithVoters(const mvcc::HashKvResult& own, absl::Duration took, base::Task done);
 
   const Parts parts_;
   const CorruptionCheckOptions options_;

@@ -1,8 +1,6 @@
 #include "server/upkeep/defragmenter.h"
 
-#include <limits>
-
-#include "mvcc/revision.h"
+#include <utility>
 
 namespace etcdd::server {
 
@@ -61,14 +59,9 @@ void Defragmenter::CatchUp() {
 
 void Defragmenter::Free() {
   const int64_t revision = parts_.store->compact_revision();
-  parts_.when_removed(revision, [this, revision, step = Enter(Step::kFreeing)] {
+  parts_.when_removed(revision, [this, step = Enter(Step::kFreeing)] {
     if (step.expired()) return;
     mvcc::Backend& backend = *parts_.store->backend();
-    // A restart or a long read may have kept the compaction's own hint from taking effect.
-    if (revision > 0) {
-      backend.CompactHint(mvcc::EncodeRevision({revision, std::numeric_limits<int64_t>::max()}),
-                          /*size_goal_bytes=*/UINT64_MAX);
-    }
     backend.WhenCompacted([this, step, strand = parts_.strand](absl::Status status) {
       strand->Post([this, step, status = std::move(status)] {
         if (!step.expired()) EndRound(status);

@@ -158,5 +158,22 @@ TEST(Transfer, OutlivesALostTimeoutNow) {
   EXPECT_EQ(cluster.Leader(), 2u);
 }
 
+TEST(Failover, ALearnerForgetsASilentLeader) {
+  TestNodeOptions options;
+  options.configure = AsServer;
+  options.id = 4;
+  options.learners = {4};
+  TestNode learner(options);
+  for (int round = 0; round < 2; ++round) {
+    ASSERT_TRUE(learner.Step(MakeMessage(MessageType::kHeartbeat, 1, 4, 1)).ok());
+    learner.Run();
+    learner.Tick(9);
+    EXPECT_EQ(learner.raft().leader(), 1u);
+    learner.Tick(10);
+    EXPECT_EQ(learner.raft().leader(), kNoNode);
+    EXPECT_THAT(learner.Run(), IsEmpty());
+  }
+}
+
 }  // namespace
 }  // namespace etcdd::raft

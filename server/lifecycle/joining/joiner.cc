@@ -1,6 +1,7 @@
 #include "server/lifecycle/joining/joiner.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -12,16 +13,19 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/utf8.h"
-#include "server/lifecycle/joining/directory_id.h"
+#include "server/datadir/directory_id.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/membership/join_key.h"
+#include "server/membership/legacy_answers.h"
 #include "server/start/join.h"
+#include "server/start/peer_questions.h"
 #include "server/start/stop_reason.h"
 
 namespace etcdd::joining {
 namespace {
 
 using membership::Member;
+using IdState = membership::BootstrapId::State;
 using enum Action;
 
 // To replace a member is to remove one and to add one.
@@ -34,14 +38,27 @@ constexpr absl::Duration kArchiveInterval = absl::Seconds(5);
 constexpr absl::Duration kDialCountsFor = absl::Seconds(5);
 constexpr size_t kReasonBytesMax = 2000;
 constexpr char kThisMember[] = "this member";
-constexpr char kEmptyPrefix[] = "this member is empty, id ";
-constexpr char kRemovedPrefix[] = "this member waits to be added again, attempt ";
+// A peer answers there only after a linearizable read.
+constexpr char kCurrentReadPath[] = "/downgrade/enabled";
 
-// Follows the proof of an empty member. etcdd 1.0 always consents, and sends the last form.
-const char* ConsentText(Consent consent) {
-  if (consent == Consent::kNothing) return ", no consent, attempt ";
-  if (consent == Consent::kWithoutIt) return ", a standby, attempt ";
-  return consent == Consent::kRestore ? ", only a restore, attempt " : ", attempt ";
+server::PeerRequest GetQuestion(const char* path) { return {"GET", path, {}, {}, {}}; }
+
+bool Lists(const Peer& peer, uint64_t id) {
+  return std::ranges::count(peer.members, id, &Member::id) > 0;
+}
+
+// The history in which `peer` lists the member `id`. A founder that has restored needs the others
+// to commit its candidate, so they begin as founding members too.
+membership::BootstrapId HistoryOf(const View& view, const Peer& peer, uint64_t id) {
+  const membership::BootstrapId& its = peer.identity.bootstrap;
+  if (its.known() || its.state == IdState::kFounding) return its;
+  std::vector<membership::BootstrapId> told;
+  for (const Peer& other : view.peers) {
+    if (other.cluster_id == peer.cluster_id && Lists(other, id)) {
+      told.push_back(other.identity.bootstrap);
+    }
+  }
+  return membership::CommonBootstrapId(told);
 }
 
 class Joiner {
@@ -49,14 +66,14 @@ class Joiner {
   Joiner(server::Host& host, const server::Config& config, Self self, Hooks hooks)
       : host_(host), config_(config), hooks_(std::move(hooks)), self_(std::move(self)) {}
 
-  absl::StatusOr<Place> Run() {
+  absl::StatusOr<Admission> Run() {
     while (true) {
       if (config_.IsAuto() && self_.id == 0 && self_.files != OldFiles::kDamagedLog) {
         ETCDD_RETURN_IF_ERROR(TakeDirectoryId());
       }
       Announce();
       ETCDD_ASSIGN_OR_RETURN(View view, Look());
-      ETCDD_ASSIGN_OR_RETURN(std::optional<Place> place, Act(view));
+      ETCDD_ASSIGN_OR_RETURN(std::optional<Admission> place, Act(view));
       if (!place.has_value()) continue;
       place->id_is_from_repair =
           self_.id_is_from_repair && place->cluster && place->cluster->member_id == self_.id;
@@ -67,7 +84,7 @@ class Joiner {
 
  private:
   // nullopt: another round follows.
-  absl::StatusOr<std::optional<Place>> Act(View& view) {
+  absl::StatusOr<std::optional<Admission>> Act(View& view) {
     while (true) {
       ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
       Step step = NextStep(config_, view);
@@ -95,18 +112,20 @@ class Joiner {
           self_.removal = std::move(step.reason);
           return std::nullopt;
         case kKeepEmptyLog:
-          return Place{.cluster = std::nullopt, .keeps_log = true};
+          return Admission{.cluster = std::nullopt, .keeps_log = true};
         case kFound:
         case kRestore:
-          return Place{std::nullopt, std::move(step.members), step.action == kRestore, self_.id};
+          return Admission{std::nullopt, std::move(step.members), step.action == kRestore,
+                           self_.id};
         case kJoin: {
-          Peer& peer = view.peers[step.peer];
-          return Place{{{peer.cluster_id, self_.id, std::move(peer.members)}}};
+          const Peer& peer = view.peers[step.peer];
+          return Admission{server::JoinedCluster{peer.cluster_id, self_.id, peer.members,
+                                                 std::nullopt, HistoryOf(view, peer, self_.id)}};
         }
         case kJoinAsAdded: {
           Peer& peer = view.peers[step.peer];
           absl::StatusOr<server::JoinedCluster> cluster = Confirm(peer);
-          if (cluster.ok()) return Place{*std::move(cluster)};
+          if (cluster.ok()) return Admission{*std::move(cluster)};
           if (!config_.IsAuto()) {
             ETCDD_LOG(kWarn, "this member was added again, but cannot join",
                       {base::LogField(cluster.status())});
@@ -161,43 +180,39 @@ class Joiner {
 
   absl::Status TakeDirectoryId() {
     ETCDD_ASSIGN_OR_RETURN(self_.id,
-                           OpenDirectoryId(host_.fs(), config_, host_.random(), self_.id));
+                           server::OpenDirectoryId(host_.fs(), config_, host_.random(), self_.id));
     self_.id_is_from_repair = false;
     return absl::OkStatus();
   }
 
   // --- What this member says ---
 
-  // The first words of an empty member. Only a member with the same flags makes the same proof.
-  std::string EmptyText(const std::string& name, uint64_t id) const {
-    const std::string signed_text =
-        absl::StrCat(kEmptyPrefix, id, " ", name, " ", InitialClusterText(config_.initial_cluster),
-                     config_.backup.url.empty() ? "" : " with a backup");
-    return absl::StrCat(kEmptyPrefix, base::LogId(id), ", proof ",
-                        membership::JoinProof(config_.JoinKey(), signed_text));
+  // Only a member with the same flags makes the same proof.
+  std::string EmptyProof(const std::string& name, uint64_t id) const {
+    const std::string signed_text = absl::StrCat(
+        membership::kEmptySentence, id, " ", name, " ", InitialClusterText(config_.initial_cluster),
+        config_.backup.url.empty() ? "" : " with a backup");
+    return membership::JoinProof(config_.JoinKey(), signed_text);
   }
 
   // No other process answers with this text, so a peer that calls back learns who has the URLs.
   void Announce() {
+    membership::PeerIdentity own = host_.peer_client()->IdentityFor(0);
     if (self_.files == OldFiles::kDamagedLog) {
-      token_ = server::kRepairTokenPrefix;
+      token_ = membership::kRepairsLogSentence;
     } else if (self_.files == OldFiles::kNone && config_.IsAuto()) {
-      token_ = EmptyText(config_.name, self_.id) + ConsentText(consent_);
+      const std::string proof = EmptyProof(config_.name, self_.id);
+      own.empty = {self_.id, membership::ShortProof(proof), consent_};
+      token_ = membership::EmptyMemberSentence(own.empty, proof);
     } else {
-      token_ = kRemovedPrefix;
+      token_ = membership::kRemovedSentence;
     }
     absl::StrAppend(&token_, base::LogId(attempt_), ": ", reason_);
-    host_.RefuseWith(token_);
+    host_.peer_client()->Identify(own);
+    host_.RefuseWith(membership::Activity::kSeeksCluster, token_);
   }
 
   // --- What it sees ---
-
-  absl::StatusOr<server::PeerReply> Get(const std::vector<std::string>& urls, const char* path,
-                                        uint64_t cluster_id) {
-    server::PeerRequest question{"GET", path, {}, {}, {}};
-    question.cluster_id = cluster_id;
-    return host_.Ask(urls, std::move(question), config_.timeouts().Question());
-  }
 
   // After --force-new-cluster the flags may name the members of another cluster. A repair has
   // added them to `others` where that is safe.
@@ -220,14 +235,16 @@ class Joiner {
     View view;
     view.self = self_;
     view.peers = Peers();
+    server::PeerQuestions questions(server::InCluster(self_.cluster_id, host_));
+    for (Peer& peer : view.peers) LookAt(&peer, &questions);
+    // While this member waited for the rest, it would still say that it is empty.
+    const auto admits = [this](const Peer& peer) {
+      return Lists(peer, self_.id) && peer.identity.bootstrap.state != IdState::kMissing;
+    };
+    questions.WaitUntil([&] { return std::ranges::any_of(view.peers, admits); });
+    ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
     std::vector<uint64_t> empty_ids;
-    for (Peer& peer : view.peers) {
-      LookAt(&peer);
-      ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
-      // At once: while this member asks the rest, it would still say that it is empty.
-      if (std::ranges::count(peer.members, self_.id, &Member::id) > 0) break;
-      empty_ids.push_back(peer.empty_id);
-    }
+    for (const Peer& peer : view.peers) empty_ids.push_back(peer.empty_id);
     // With a list of one, nothing can show later that this cluster is gone.
     const uint64_t caller = host_.TakeCallingCluster();
     const absl::Duration now = host_.clock().Monotonic();
@@ -243,52 +260,60 @@ class Joiner {
     return view;
   }
 
-  void LookAt(Peer* peer) {
-    // A peer answers this only after a linearizable read.
-    const auto read = needs_proof_ ? Get(peer->urls, "/downgrade/enabled", self_.cluster_id)
-                                   : absl::UnknownError("not asked");
-    const auto reply = Get(peer->urls, "/members", self_.cluster_id);
+  void LookAt(Peer* peer, server::PeerQuestions* questions) {
+    const auto ask_for_list = [this, peer, questions](bool has_read) {
+      questions->Ask(peer->urls, GetQuestion("/members"), question_timeout_,
+                     [this, peer, has_read](const server::PeerAnswer& reply) {
+                       ReadList(reply, peer);
+                       peer->is_current = has_read && peer->cluster_id != 0;
+                     });
+    };
+    if (!needs_proof_) return ask_for_list(false);
+    questions->Ask(peer->urls, GetQuestion(kCurrentReadPath), question_timeout_,
+                   [ask_for_list](const server::PeerAnswer& read) {
+                     ask_for_list(read.ok() && read->status == 200);
+                   });
+  }
+
+  void ReadList(const server::PeerAnswer& reply, Peer* peer) {
     if (!reply.ok()) {
+      peer->is_silent = !absl::IsFailedPrecondition(reply.status());
       peer->problem = absl::StrCat("no answer (", reply.status().message(), ")");
       return;
     }
+    peer->identity = reply->sender;
     if (reply->status != 200) return ReadRefusal(reply->body, peer);
     peer->members = membership::MembersFromJson(reply->body).value_or(std::vector<Member>());
     if (!peer->members.empty()) peer->cluster_id = membership::MemberIdFromText(reply->cluster_id);
     if (peer->cluster_id == 0) peer->problem = "it names no members of its cluster yet";
     if (reply->sender.bootstrap.known()) peer->bootstrap_id = reply->sender.bootstrap.value;
-    peer->is_current = peer->cluster_id != 0 && read.ok() && read->status == 200;
-    if (std::ranges::count(peer->members, self_.former_id, &Member::id) > 0) return;
+    if (Lists(*peer, self_.former_id)) return;
     for (const Member& member : peer->members) {
       if (member.name.empty() && HasOwnUrls(member)) peer->unused_id = member.id;
       if (!member.client_urls.empty() && member.HasAnyOf(own_urls_)) replaced_id_ = member.id;
     }
   }
 
-  // A member that waits gives its reason after a colon. If members repeated each other's reasons,
-  // the texts would grow without end.
+  // The body is only quoted to the operator. A member that waits gives its reason after a colon. If
+  // members repeated each other's reasons, the texts would grow without end.
   void ReadRefusal(const std::string& body, Peer* peer) const {
     const std::string text(absl::StripAsciiWhitespace(body));
     const size_t colon = text.find(": ");
     peer->problem = text.substr(0, std::min(colon, text.find(", ")));
     if (text.starts_with(kThisMember)) peer->problem.replace(0, sizeof(kThisMember) - 1, "it");
-    if (!text.starts_with(kEmptyPrefix) || colon == std::string::npos) return;
-    const std::string rest = text.substr(sizeof(kEmptyPrefix) - 1);
-    const uint64_t id = membership::MemberIdFromText(rest.substr(0, rest.find(',')));
-    const std::string proof = EmptyText(peer->name, id);
-    if (!text.starts_with(proof)) {
+    const membership::EmptyMember& empty = peer->identity.empty;
+    if (peer->identity.activity != membership::Activity::kSeeksCluster || empty.directory_id == 0) {
+      return;
+    }
+    if (empty.proof != membership::ShortProof(EmptyProof(peer->name, empty.directory_id))) {
       peer->problem =
           "it is empty, but has another --name, --initial-cluster, token or join secret than this "
           "member expects, or only one of the two has --backup-url";
       return;
     }
-    peer->empty_id = id;
-    peer->consent = Consent::kNothing;
-    for (const Consent consent :
-         {Consent::kRestore, Consent::kRestoreOrFound, Consent::kWithoutIt}) {
-      if (text.starts_with(proof + ConsentText(consent))) peer->consent = consent;
-    }
-    peer->problem = text.substr(colon + 2);
+    peer->empty_id = empty.directory_id;
+    peer->consent = empty.consent;
+    if (colon != std::string::npos) peer->problem = text.substr(colon + 2);
   }
 
   bool HasOwnUrls(const Member& member) {
@@ -298,12 +323,40 @@ class Joiner {
 
   // --- What it asks for ---
 
-  // Asks all, since one may know more than another. False: the view has their refusals.
+  // Moves the peers that show no quorum to the end, because they take long to refuse a request.
+  void PreferCurrent(std::vector<Peer*>* peers) {
+    if (peers->size() < 2) return;
+    std::set<const Peer*> current;
+    server::PeerQuestions questions(server::InCluster(self_.cluster_id, host_));
+    for (const Peer* const peer : *peers) {
+      questions.Ask(peer->urls, GetQuestion(kCurrentReadPath), config_.timeouts().QuestionAtStart(),
+                    [&current, peer](const server::PeerAnswer& read) {
+                      if (read.ok() && read->status == 200) current.insert(peer);
+                    });
+    }
+    questions.WaitUntil([&] { return current.contains(peers->front()); });
+    std::stable_partition(peers->begin(), peers->end(),
+                          [&current](const Peer* peer) { return current.contains(peer); });
+  }
+
+  // Asks all that have just answered, since one may know more than another. The request changes the
+  // member list, so only one peer has it at a time. False: the view has their refusals.
   absl::StatusOr<bool> AskToBeAdded(View* view) {
     view->has_asked = true;
     const bool by_id = self_.id == 0;
+    std::vector<Peer*> answering;
     for (Peer& peer : view->peers) {
-      if (!by_id && peer.cluster_id == 0) continue;
+      // This peer lags, or a failover has removed this member and the peer is of the old site.
+      if (self_.files == OldFiles::kRemoved && Lists(peer, self_.former_id)) {
+        peer.refusal = absl::UnavailableError(
+            "it still lists this member, so another cluster may have been forced");
+        continue;
+      }
+      if (by_id ? !peer.is_silent : peer.cluster_id != 0) answering.push_back(&peer);
+    }
+    PreferCurrent(&answering);
+    for (Peer* const asked : answering) {
+      Peer& peer = *asked;
       server::ReplacementRequest request{by_id ? self_.cluster_id : peer.cluster_id,
                                          self_.former_id, self_.applied_index, token_};
       if (!by_id) request.joiner = Member{self_.id, config_.name, own_urls_, {}, true};
@@ -356,11 +409,16 @@ class Joiner {
       added.initial_cluster.push_back(
           {one.id == id ? config_.name : base::LogId(one.id), std::move(at)});
     }
-    const auto ask = absl::bind_front(&server::Host::Ask, &host_);
     ETCDD_ASSIGN_OR_RETURN(server::JoinedCluster cluster,
-                           server::JoinCluster(added, server::InCluster(peer.cluster_id, ask),
+                           server::JoinCluster(added, server::InCluster(peer.cluster_id, host_),
                                                absl::bind_front(&server::Host::SameUrls, &host_)));
     if (cluster.member_id != id) return absl::UnavailableError("the peers list different members");
+    if (peer.identity.bootstrap.known()) {
+      if (cluster.bootstrap_id.known() && cluster.bootstrap_id.value != peer.bootstrap_id) {
+        return absl::UnavailableError("the peers have different bootstrap IDs");
+      }
+      cluster.bootstrap_id = peer.identity.bootstrap;
+    }
     if (self_.files != OldFiles::kNone) ETCDD_RETURN_IF_ERROR(CheckAnswersAtOwnUrls());
     return cluster;
   }
@@ -369,7 +427,8 @@ class Joiner {
   absl::Status CheckAnswersAtOwnUrls() {
     const absl::Duration end = host_.clock().Monotonic() + kOwnUrlWaitMax;
     do {
-      const auto reply = Get(own_urls_, server::kIdentityPath, /*cluster_id=*/0);
+      const auto reply =
+          host_.Ask(own_urls_, GetQuestion(server::kIdentityPath), question_timeout_);
       if (reply.ok() && absl::StripAsciiWhitespace(reply->body) == token_) return absl::OkStatus();
     } while (host_.clock().Monotonic() < end && host_.Wait(kRetryInterval));
     return absl::FailedPreconditionError(
@@ -382,6 +441,7 @@ class Joiner {
   const server::Config& config_;
   const Hooks hooks_;
   const std::vector<std::string> own_urls_ = UrlTexts(config_.initial_advertise_peer_urls);
+  const absl::Duration question_timeout_ = config_.timeouts().Question();
   const uint64_t attempt_ = host_.random().Next();
   Self self_;
   std::string reason_ = "it asks its peers";
@@ -400,13 +460,8 @@ class Joiner {
 
 }  // namespace
 
-bool SeeksPlace(std::string_view answer) {
-  return answer.starts_with(kEmptyPrefix) || answer.starts_with(kRemovedPrefix) ||
-         answer.starts_with(server::kRepairTokenPrefix);
-}
-
-absl::StatusOr<Place> FindPlace(server::Host& host, const server::Config& config, Self self,
-                                Hooks hooks) {
+absl::StatusOr<Admission> FindCluster(server::Host& host, const server::Config& config, Self self,
+                                      Hooks hooks) {
   return Joiner(host, config, std::move(self), std::move(hooks)).Run();
 }
 

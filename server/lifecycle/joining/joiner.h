@@ -7,7 +7,6 @@
 
 #include <functional>
 #include <optional>
-#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -30,7 +29,7 @@ struct Hooks {
   std::function<absl::Status()> check_files;
 };
 
-struct Place {
+struct Admission {
   // The cluster that lists this member. nullopt: it founds one with `founders`, itself among them.
   std::optional<server::JoinedCluster> cluster;
   std::vector<membership::Member> founders = {};
@@ -42,12 +41,9 @@ struct Place {
   uint64_t replaced_id = 0;  // the member that has served at these URLs; 0: none
 };
 
-// Whether a peer that answers with this text is in FindPlace, and so cannot vote.
-bool SeeksPlace(std::string_view answer);
-
 // Returns when the member has a place. Cancelled: the process is asked to stop. Other errors say
 // what an operator can do. Requires: `host` listens, and this process has locked the directory.
-absl::StatusOr<Place> FindPlace(server::Host& host, const server::Config& config, Self self,
-                                Hooks hooks);
+absl::StatusOr<Admission> FindCluster(server::Host& host, const server::Config& config, Self self,
+                                      Hooks hooks);
 
 }  // namespace etcdd::joining

@@ -15,6 +15,10 @@ using membership::Member;
 using server::Config;
 using enum Action;
 
+constexpr char kFirstInstallAdvice[] =
+    ". On a first install, start all members once without --backup-restore-if-empty. When the "
+    "archive has its first backup, set the flag again; it may then stay set";
+
 std::string OwnUrls(const Config& config) {
   return absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ",");
 }
@@ -131,19 +135,21 @@ bool NamesCluster(const Config& config, const Peer& peer) {
       return listed.name == member.name && member.HasAnyOf(UrlTexts(listed.peer_urls));
     });
   };
-  const auto needed = std::ranges::count(peer.members, false, &Member::is_learner) > 1 ? 2 : 1;
-  return std::ranges::count_if(peer.members, is_named) >= needed;
+  if (std::ranges::count_if(peer.members, is_named) >= 2) return true;
+  return std::ranges::count(peer.members, false, &Member::is_learner) == 1 &&
+         is_named(*std::ranges::find(peer.members, false, &Member::is_learner));
 }
 
-// Unrelated clusters share the default token, so it proves nothing.
+// Unrelated clusters share the default token, so it proves nothing. Neither does a secret or a
+// certificate: an operator may give the same one to several clusters.
 Step AskIfMeant(const Config& config, const View& view) {
   const auto is_meant = [&](const Peer& peer) {
-    return peer.unused_id != 0 || NamesCluster(config, peer);
+    if (peer.cluster_id == 0) return false;
+    return peer.cluster_id == view.self.cluster_id ||
+           peer.cluster_id == view.self.former_cluster_id || peer.unused_id != 0 ||
+           NamesCluster(config, peer);
   };
-  // Only a cluster with the same secret can call this member back.
-  const bool requires_secret =
-      !config.peer_tls.secrets.empty() && config.RequiresPeerCertificates();
-  if (requires_secret || config.JoinKey() != Config().JoinKey() || view.self.former_id != 0 ||
+  if (config.initial_cluster_token != Config().initial_cluster_token ||
       std::ranges::any_of(view.peers, is_meant)) {
     return {kAsk};
   }
@@ -161,11 +167,14 @@ std::string ArchiveObjection(const Config& config, const absl::Status& archive) 
            "those are lost, give --backup-restore-if-empty. For an empty cluster, give another URL";
   }
   if (!archive.ok()) {
-    return absl::StrCat("it cannot tell whether --backup-url holds a backup: ", archive.message());
+    return absl::StrCat("it cannot tell whether --backup-url holds a backup: ", archive.message(),
+                        config.backup.restores_if_empty ? kFirstInstallAdvice : "");
   }
   if (!config.backup.restores_if_empty) return "";
-  return "--backup-url holds no backup to restore. Correct the URL, or mount its volume. For an "
-         "empty cluster, remove --backup-restore-if-empty";
+  return absl::StrCat(
+      "--backup-url holds no backup to restore. Correct the URL, or mount its volume. For an "
+      "empty cluster, remove --backup-restore-if-empty",
+      kFirstInstallAdvice);
 }
 
 Step AwaitFounder(const Config& config, const View& view, const Peer& founder) {
@@ -201,8 +210,17 @@ Step AsFounder(const Config& config, const View& view, const std::vector<Member>
                        "Give all members the same --backup-url and ", "--backup-restore-if-empty")};
 }
 
+bool FailsOver(const Peer& peer) {
+  return peer.identity.activity == membership::Activity::kPlansFailover ||
+         peer.identity.activity == membership::Activity::kClaimsFailover;
+}
+
 // No peer runs in a cluster.
 Step Found(const Config& config, const View& view) {
+  if (const auto forced = std::ranges::find_if(view.peers, FailsOver); forced != view.peers.end()) {
+    return {kWait, absl::StrCat(absl::StrJoin(forced->urls, ","),
+                                " has data and is failing over. This member joins it afterwards")};
+  }
   std::vector<Member> founders = {
       {view.self.id, config.name, UrlTexts(config.initial_advertise_peer_urls), {}}};
   for (const Peer& peer : view.peers) {

@@ -14,15 +14,14 @@
 #include "absl/status/status.h"
 #include "server/config/config.h"
 #include "server/membership/member.h"
+#include "server/membership/peer_identity.h"
 
 namespace etcdd::joining {
 
 // The files of the member that this one was.
 enum class OldFiles { kNone, kDamagedLog, kRemoved };
 
-// What an empty member allows the founder to do. Each member may know of data that the founder
-// cannot see. kWithoutIt is a standby's: it allows both, and joins later.
-enum class Consent { kNothing, kRestore, kRestoreOrFound, kWithoutIt };
+using membership::Consent;
 
 // What a member knows of itself.
 struct Self {
@@ -36,6 +35,7 @@ struct Self {
   std::string removal;        // with OldFiles::kRemoved, the error that has reported the removal
   std::vector<std::vector<std::string>> others;  // peer URLs from its files
   std::string other_data;                        // as DirectoryState::other_data
+  uint64_t former_cluster_id = 0;                // of the files that it has given up; 0: none
 };
 
 // What answers at the peer URLs of another member.
@@ -54,6 +54,8 @@ struct Peer {
   uint64_t unused_id = 0;
   std::string problem;   // why it is no member; of an empty one, what it waits for
   absl::Status refusal;  // its answer to Action::kAsk (server/member/replacement.h)
+  bool is_silent = false;
+  membership::PeerIdentity identity;  // what it has said about itself
 };
 
 struct View {

@@ -11,13 +11,15 @@
 #include "server/base/disk/directories.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/config/aside_dir.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
+#include "server/datadir/aside_dir.h"
+#include "server/datadir/bootstrap_id_file.h"
+#include "server/datadir/file_names.h"
+#include "server/datadir/lost_disk.h"
+#include "server/datadir/member_log.h"
+#include "server/datadir/owner.h"
 #include "server/lifecycle/joining/joiner.h"
-#include "server/lifecycle/repair/member_log.h"
-#include "server/lifecycle/repair/owner.h"
-#include "server/start/bootstrap_id_file.h"
 #include "server/start/stop_reason.h"
 #include "wal/wal.h"
 
@@ -41,7 +43,8 @@ absl::Status MoveMemberFiles(base::FileSystem& fs, const server::DataDir& dir,
   const std::string snap = base::JoinPath(aside, "snap");
   ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, aside));
   ETCDD_ASSIGN_OR_RETURN(const std::string version, base::ReadFile(fs, dir.VersionFile()));
-  ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs, base::JoinPath(aside, "etcdd.version"), version));
+  ETCDD_RETURN_IF_ERROR(
+      base::WriteDurably(fs, base::JoinPath(aside, server::kVersionFileName), version));
   // The operator may keep other files on the WAL's disk, and the next copy replaces this one.
   const std::string wal = base::JoinPath(aside, "wal");
   ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, wal));
@@ -58,7 +61,7 @@ absl::Status MoveMemberFiles(base::FileSystem& fs, const server::DataDir& dir,
 
 class OldFiles {
  public:
-  OldFiles(server::Host& host, const server::Config& config, Damage damage)
+  OldFiles(server::Host& host, const server::Config& config, server::Damage damage)
       : host_(host),
         fs_(host.fs()),
         config_(config),
@@ -70,7 +73,8 @@ class OldFiles {
     if (damage_.removed) {
       ETCDD_RETURN_IF_ERROR(ReadOwner());
     } else if (damage_.new_id == 0) {
-      ETCDD_RETURN_IF_ERROR(BeginRepair());
+      if (config_.IsAuto()) lost_ = server::FindLostDisk(fs_, dir_);
+      ETCDD_RETURN_IF_ERROR(lost_.has_value() ? BeginWithOneDisk() : BeginRepair());
     }
     // With `auto` the cluster adds the member for the asking, so it must be able to follow.
     if (damage_.removed && config_.IsAuto()) ETCDD_RETURN_IF_ERROR(CheckMaySetAside());
@@ -78,8 +82,8 @@ class OldFiles {
     // Only the cluster of these files can take their place: a restored or forced one may lack their
     // writes.
     ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, damage_.cluster_id, damage_.member_id));
-    const absl::StatusOr<joining::Place> place =
-        joining::FindPlace(host_, config_, Self(), Hooks());
+    const absl::StatusOr<joining::Admission> place =
+        joining::FindCluster(host_, config_, Self(), Hooks());
     if (!place.ok()) {
       ETCDD_RETURN_IF_ERROR(files_check_);
       const bool stays_removed = damage_.removed && server::IsRemoval(place.status());
@@ -89,7 +93,8 @@ class OldFiles {
     }
     ETCDD_CHECK(place->cluster.has_value());
     ETCDD_RETURN_IF_ERROR(CheckReplaced(*place->cluster));
-    return place->id_is_from_repair ? Remove(*place->cluster) : BeginToSetAside(*place->cluster);
+    const bool is_corrupt = place->id_is_from_repair && !lost_.has_value();
+    return is_corrupt ? Remove(*place->cluster) : BeginToSetAside(*place->cluster);
   }
 
  private:
@@ -97,10 +102,21 @@ class OldFiles {
     return absl::FailedPreconditionError(absl::StrCat(damage_.found, ". ", why, ". ", remedy));
   }
 
+  absl::Status CheckNotCopied(const server::Owner& owner) const {
+    const std::string& last_dir = owner.place.data_dir;
+    if (!last_dir.empty() && last_dir != host_.Locate(dir_.root()).path) {
+      return Refusal(absl::StrCat("This may be a copy: member ", base::LogId(owner.member_id),
+                                  " last ran in ", last_dir),
+                     absl::StrCat("If you have moved the directory, run `rm ",
+                                  server::OwnerPath(dir_), "` and start the member again"));
+    }
+    return absl::OkStatus();
+  }
+
   // Who this member is, if its files prove both that and the damage.
-  absl::StatusOr<Owner> CheckFiles() const {
-    ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> owner, FindOwner(fs_, dir_));
-    const absl::Status log = CheckLogAgain(fs_, dir_, damage_);
+  absl::StatusOr<server::Owner> CheckFiles() const {
+    ETCDD_ASSIGN_OR_RETURN(const std::optional<server::Owner> owner, server::FindOwner(fs_, dir_));
+    const absl::Status log = server::CheckLogAgain(fs_, dir_, damage_);
     if (log.ok())
       return Refusal("The log is whole when it is read again", "Start the member again");
     if (!server::PartDamagedBy(log).has_value()) return log;
@@ -113,20 +129,14 @@ class OldFiles {
     if (!owner.has_value()) {
       return Refusal("No readable file says which member this is", HowToReplace(config_, 0));
     }
-    const std::string& last_dir = owner->place.data_dir;
-    if (!last_dir.empty() && last_dir != host_.Locate(dir_.root()).path) {
-      return Refusal(absl::StrCat("This may be a copy: member ", base::LogId(owner->member_id),
-                                  " last ran in ", last_dir),
-                     absl::StrCat("If you have moved the directory, run `rm ", OwnerPath(dir_),
-                                  "` and start the member again"));
-    }
-    const absl::Status place = CheckLogPlace(host_, dir_, *owner);
+    ETCDD_RETURN_IF_ERROR(CheckNotCopied(*owner));
+    const absl::Status place = server::CheckLogPlace(host_, dir_, *owner);
     if (!place.ok()) return Refusal("Nothing was changed", place.message());
     return *owner;
   }
 
   absl::Status ReadOwner() {
-    ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> owner, FindOwner(fs_, dir_));
+    ETCDD_ASSIGN_OR_RETURN(const std::optional<server::Owner> owner, server::FindOwner(fs_, dir_));
     if (!owner.has_value()) return absl::OkStatus();
     damage_.member_id = owner->member_id;
     damage_.cluster_id = owner->cluster_id;
@@ -134,14 +144,46 @@ class OldFiles {
   }
 
   absl::Status BeginRepair() {
-    ETCDD_ASSIGN_OR_RETURN(const Owner owner, CheckFiles());
+    ETCDD_ASSIGN_OR_RETURN(const server::Owner owner, CheckFiles());
     damage_.member_id = owner.member_id;
     damage_.cluster_id = owner.cluster_id;
     ETCDD_LOG(kWarn,
               "the log is damaged; this member leaves its cluster and joins it again, since it may "
               "have forgotten what it acknowledged",
               {{"error", damage_.found}});
-    return damage_.found_while_running ? WriteNote(fs_, dir_, damage_) : absl::OkStatus();
+    return damage_.found_while_running ? server::WriteDamageNote(fs_, dir_, damage_)
+                                       : absl::OkStatus();
+  }
+
+  // Leaves no note, so a start with both disks finds the member as it was.
+  absl::Status BeginWithOneDisk() {
+    const server::Owner& owner = lost_->owner;
+    ETCDD_RETURN_IF_ERROR(CheckNotCopied(owner));
+    if (lost_->kind == server::LostDisk::Kind::kWal &&
+        !server::CheckLogPlace(host_, dir_, owner).ok()) {
+      return Refusal(
+          absl::StrCat("If the disk of ", dir_.WalDir(), " is not mounted, or --wal-dir is wrong, ",
+                       "mend that and start the member again: nothing was changed"),
+          absl::StrCat("If the disk is lost, mount an empty one in its place. To go on without ",
+                       "it, move the content of ", dir_.root(), " away"));
+    }
+    damage_.member_id = owner.member_id;
+    damage_.cluster_id = owner.cluster_id;
+    ETCDD_LOG(
+        kWarn,
+        "one disk of this member lacks its files; mount it if it is not lost. Once the others "
+        "have a quorum, the member joins them again and sets its remaining files aside. If "
+        "all members have lost a disk, restore the backup with --set-aside-old-data",
+        {{"error", damage_.found}});
+    return server::NoteLostBootstrapId(fs_, dir_);
+  }
+
+  absl::Status CheckDiskIsStillLost() const {
+    const std::optional<server::LostDisk> now = server::FindLostDisk(fs_, dir_);
+    if (now && now->kind == lost_->kind && now->owner.member_id == lost_->owner.member_id) {
+      return absl::OkStatus();
+    }
+    return server::RestartError("its files have changed while it waited");
   }
 
   joining::Self Self() const {
@@ -159,20 +201,24 @@ class OldFiles {
 
   joining::Hooks Hooks() {
     joining::Hooks hooks;
+    hooks.check_files = [this] { return files_check_ = CheckSameFiles(); };
+    // A note with the new id would have the next start delete the files. The cluster repeats the
+    // id.
+    if (lost_.has_value()) return hooks;
     hooks.save_successor = [this](const server::Successor& successor) {
       damage_.new_id = successor.id;
       // A learner of an unfinished repair had a vote, or had none, before that.
       if (!damage_.stays_learner.has_value()) damage_.stays_learner = successor.was_learner;
-      return WriteNote(fs_, dir_, damage_);
+      return server::WriteDamageNote(fs_, dir_, damage_);
     };
-    hooks.check_files = [this] { return files_check_ = CheckSameFiles(); };
     return hooks;
   }
 
   // The operator may have put the right files in place meanwhile.
   absl::Status CheckSameFiles() const {
+    if (lost_.has_value()) return CheckDiskIsStillLost();
     if (damage_.removed || damage_.new_id != 0) return absl::OkStatus();
-    ETCDD_ASSIGN_OR_RETURN(const Owner present, CheckFiles());
+    ETCDD_ASSIGN_OR_RETURN(const server::Owner present, CheckFiles());
     if (present.member_id == damage_.member_id && present.cluster_id == damage_.cluster_id) {
       return absl::OkStatus();
     }
@@ -181,14 +227,23 @@ class OldFiles {
 
   // The note may be old, or lie beside other files.
   absl::Status CheckReplaced(const server::JoinedCluster& cluster) const {
-    ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> owner, FindOwner(fs_, dir_));
+    std::optional<server::Owner> owner;
+    if (lost_.has_value()) {
+      ETCDD_RETURN_IF_ERROR(CheckDiskIsStillLost());
+      owner = lost_->owner;
+    } else {
+      ETCDD_ASSIGN_OR_RETURN(owner, server::FindOwner(fs_, dir_));
+    }
     if (!owner.has_value()) return absl::OkStatus();
     const bool listed =
         std::ranges::count(cluster.members, owner->member_id, &membership::Member::id) > 0;
     if (!listed && owner->cluster_id == cluster.cluster_id) return absl::OkStatus();
     return Refusal(absl::StrCat("The files are of member ", base::LogId(owner->member_id),
                                 ", which no repair has replaced"),
-                   absl::StrCat("Run `rm ", NotePath(dir_), "` and start the member again"));
+                   lost_.has_value()
+                       ? "Correct --data-dir and --wal-dir, or mount this member's disks"
+                       : absl::StrCat("Run `rm ", server::DamageNotePath(dir_),
+                                      "` and start the member again"));
   }
 
   absl::Status Remove(const server::JoinedCluster& cluster) {
@@ -196,7 +251,7 @@ class OldFiles {
     ETCDD_CHECK(damage_.new_id != 0 && damage_.new_id == cluster.member_id);
     ETCDD_RETURN_IF_ERROR(RemoveMemberFiles(fs_, dir_));
     damage_.cleared = true;
-    ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+    ETCDD_RETURN_IF_ERROR(server::WriteDamageNote(fs_, dir_, damage_));
     ETCDD_LOG(kInfo, "this member joins its cluster again; its old files are removed",
               {{"local-member-id", base::LogId(damage_.new_id)}});
     return absl::OkStatus();
@@ -225,16 +280,20 @@ class OldFiles {
         0;  // the operator may remove and add the member once more before it has joined
     damage_.cleared = false;
     damage_.added_again = true;
-    ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+    // Those files have two owners, and the note must count beside either.
+    if (lost_ && lost_->kind == server::LostDisk::Kind::kReturned) damage_.member_id = 0;
+    ETCDD_RETURN_IF_ERROR(server::WriteDamageNote(fs_, dir_, damage_));
     return SetAside();
   }
 
   absl::Status SetAside() {
     ETCDD_CHECK(damage_.added_again && !damage_.cleared);
     const std::string aside = AsideDir(fs_, dir_, server::kRemovedMemberName);
+    // Not before the note: with a version file, a start would use a WAL that has lost its database.
+    if (!fs_.Exists(dir_.VersionFile())) ETCDD_RETURN_IF_ERROR(server::InitDataDir(fs_, dir_));
     ETCDD_RETURN_IF_ERROR(MoveMemberFiles(fs_, dir_, aside));
     damage_.cleared = true;
-    ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+    ETCDD_RETURN_IF_ERROR(server::WriteDamageNote(fs_, dir_, damage_));
     ETCDD_LOG(kWarn, "this member was removed and added again; its old data is set aside",
               {{"former-member-id", base::LogId(damage_.member_id)}, {"path", aside}});
     return absl::OkStatus();
@@ -244,13 +303,14 @@ class OldFiles {
   base::FileSystem& fs_;
   const server::Config& config_;
   const server::DataDir dir_;
-  Damage damage_;
+  server::Damage damage_;
+  std::optional<server::LostDisk> lost_;
   absl::Status files_check_;  // the last result of CheckSameFiles
 };
 
 }  // namespace
 
-absl::Status GiveUpFiles(server::Host& host, const server::Config& config, Damage damage) {
+absl::Status GiveUpFiles(server::Host& host, const server::Config& config, server::Damage damage) {
   return OldFiles(host, config, std::move(damage)).GiveUp();
 }
 

@@ -10,21 +10,23 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/disk/directories.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
 #include "server/config/version.h"
+#include "server/datadir/bootstrap_id_file.h"
+#include "server/datadir/member_log.h"
+#include "server/datadir/owner.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/lifecycle/joining/next_step.h"
-#include "server/lifecycle/repair/member_log.h"
 #include "server/lifecycle/repair/old_files.h"
-#include "server/lifecycle/repair/owner.h"
 #include "server/lifecycle/repair/snapshot_receiver.h"
+#include "server/lifecycle/repair/twin_check.h"
 #include "server/membership/member.h"
-#include "server/start/bootstrap_id_file.h"
+#include "server/start/peer_questions.h"
 #include "server/start/stop_reason.h"
-#include "snap/db_file.h"
 
 namespace etcdd::repair {
 namespace {
@@ -38,15 +40,16 @@ constexpr absl::Duration kAnswerWaitMin = absl::Seconds(5);
 constexpr absl::Duration kImageWaitMin = absl::Seconds(30);
 constexpr absl::Duration kImagePollInterval = absl::Milliseconds(50);
 
-void AddNew(const PeerUrls& more, const std::vector<std::string>& own, PeerUrls* urls) {
+void AddNew(const server::PeerUrls& more, const std::vector<std::string>& own,
+            server::PeerUrls* urls) {
   for (const std::vector<std::string>& one : more) {
     const bool known = std::find(urls->begin(), urls->end(), one) != urls->end();
     if (!known && one != own) urls->push_back(one);
   }
 }
 
-PeerUrls OthersIn(const Config& config) {
-  PeerUrls urls;
+server::PeerUrls OthersIn(const Config& config) {
+  server::PeerUrls urls;
   for (const server::InitialMember& listed : config.initial_cluster) {
     if (listed.name != config.name) urls.push_back(UrlTexts(listed.peer_urls));
   }
@@ -55,14 +58,19 @@ PeerUrls OthersIn(const Config& config) {
 
 class Repairer {
  public:
-  Repairer(server::Host& host, const Config& config, Damage damage)
+  Repairer(server::Host& host, const Config& config, server::Damage damage,
+           server::InstallOptions receiving)
       : host_(host),
         fs_(host.fs()),
         clock_(host.clock()),
         config_(config),
         dir_(config.data_dir, config.wal_dir),
         damage_(std::move(damage)),
-        images_(fs_, dir_.SnapDir()) {}
+        receiving_(std::move(receiving)) {
+    receiving_.fs = &fs_;
+    receiving_.clock = &clock_;
+    receiving_.snap_dir = dir_.SnapDir();
+  }
   ~Repairer() { host_.Disconnect(); }
 
   absl::Status Run();
@@ -76,13 +84,16 @@ class Repairer {
   absl::Status Alone() const;
   absl::Status TurnedOff();
   absl::Status JustRestored() const;
-  absl::Status RemoveStorage(const LogFacts& log);
+  absl::Status RemoveStorage(const server::LogFacts& log);
 
   // OK once another member's state is on the disk.
-  absl::Status ReceiveState(const LogFacts& log);
+  absl::Status ReceiveState(const server::LogFacts& log);
   // Those of the others that answer for this cluster. An error: this process is not its member.
-  absl::StatusOr<PeerUrls> FindSenders(const LogFacts& log);
-  void AskForState(const std::vector<std::string>& urls, const LogFacts& log, bool of_leader);
+  absl::StatusOr<server::PeerUrls> FindSenders(const server::LogFacts& log, absl::Duration timeout);
+  // A member that has lost its bootstrap id takes the one of the senders, before their state.
+  absl::Status LearnHistory(const std::vector<membership::PeerIdentity>& senders);
+  void AskForState(const std::vector<std::string>& urls, const server::LogFacts& log,
+                   bool of_leader);
   // Until the image is complete, or nothing of it has come for a while.
   void WaitForState();
 
@@ -100,8 +111,8 @@ class Repairer {
   const base::Clock& clock_;
   const Config& config_;
   const server::DataDir dir_;
-  Damage damage_;
-  snap::DbFiles images_;
+  server::Damage damage_;
+  server::InstallOptions receiving_;
   std::optional<SnapshotReceiver> receiver_;
   std::unique_ptr<base::File> lock_;
   std::string refusal_;  // why another member gave no state, of late
@@ -110,6 +121,7 @@ class Repairer {
 absl::Status Repairer::Run() {
   if (!damage_.removed && fs_.Exists(server::RestoredMarkPath(dir_))) return JustRestored();
   if (!damage_.removed && !config_.auto_repair) return TurnedOff();
+  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs_, dir_.SnapDir()));  // its disk may be new
   ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
   if (lock_ == nullptr) return absl::UnavailableError("another process has the data directory");
   if (!damage_.removed && damage_.part == DamagedPart::kStorage) {
@@ -132,7 +144,7 @@ absl::Status Repairer::Run() {
 
 void Repairer::AddFormerOthers() {
   const std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
-  const auto known = MembersInDamagedFiles(fs_, dir_, own, damage_.stored);
+  const auto known = server::MembersInDamagedFiles(fs_, dir_, own, damage_.stored);
   if (known.has_value()) AddNew(*known, {}, &damage_.others);
   // After --force-new-cluster the flags may name the members of another cluster. With `auto` they
   // may have joined, and only the lost part of the log says so.
@@ -148,7 +160,7 @@ absl::Status Repairer::Alone() const {
 }
 
 absl::Status Repairer::TurnedOff() {
-  const std::optional<Owner> owner = FindOwner(fs_, dir_).value_or(std::nullopt);
+  const std::optional<server::Owner> owner = server::FindOwner(fs_, dir_).value_or(std::nullopt);
   return absl::FailedPreconditionError(absl::StrCat(
       damage_.found, ". Nothing is repaired, because of --auto-repair=false. `etcddutl check ",
       dir_.root(), "` lists what is damaged. To repair it, start the member once with ",
@@ -164,19 +176,20 @@ absl::Status Repairer::JustRestored() const {
       server::RestoredMarkPath(dir_), "` and start the member again"));
 }
 
-absl::Status Repairer::RemoveStorage(const LogFacts& log) {
+absl::Status Repairer::RemoveStorage(const server::LogFacts& log) {
   ETCDD_CHECK(lock_ != nullptr && config_.auto_repair);
   ETCDD_CHECK(log.begin_index == 0 || (receiver_ && receiver_->received().has_value()));
   ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(fs_, dir_.SnapDir()));
-  return damage_.cleared ? absl::OkStatus() : RemoveNote(fs_, dir_);
+  return damage_.cleared ? absl::OkStatus() : server::RemoveDamageNote(fs_, dir_);
 }
 
 // --- The storage ---------------------------------------------------------------------------------
 
 absl::Status Repairer::RepairStorage() {
-  ETCDD_ASSIGN_OR_RETURN(const LogFacts log, ReadLogFacts(fs_, dir_));
-  ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> recorded, FindOwner(fs_, dir_));
-  if (const auto place = CheckLogPlace(host_, dir_, recorded.value_or(Owner())); !place.ok()) {
+  ETCDD_ASSIGN_OR_RETURN(const server::LogFacts log, server::ReadLogFacts(fs_, dir_));
+  ETCDD_ASSIGN_OR_RETURN(const std::optional<server::Owner> recorded, server::FindOwner(fs_, dir_));
+  if (const auto place = server::CheckLogPlace(host_, dir_, recorded.value_or(server::Owner()));
+      !place.ok()) {
     return absl::FailedPreconditionError(
         absl::StrCat(damage_.found, ". Nothing was changed. ", place.message()));
   }
@@ -193,32 +206,36 @@ absl::Status Repairer::RepairStorage() {
              {"local-member-id", base::LogId(log.member_id)},
              {"log-begins-behind", log.begin_index}});
   // The note of a member that has joined again stays until it has its vote.
-  if (!damage_.cleared) ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+  if (!damage_.cleared) ETCDD_RETURN_IF_ERROR(server::WriteDamageNote(fs_, dir_, damage_));
   ETCDD_RETURN_IF_ERROR(ReceiveState(log));
-  ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> owner, FindOwner(fs_, dir_));
+  ETCDD_ASSIGN_OR_RETURN(const std::optional<server::Owner> owner, server::FindOwner(fs_, dir_));
   if (!owner || owner->member_id != log.member_id || owner->cluster_id != log.cluster_id) {
     return absl::FailedPreconditionError(
         absl::StrCat("the files in ", dir_.root(), " were exchanged; start the member again"));
   }
   const raft::Snapshot& state = *receiver_->received();
-  ETCDD_RETURN_IF_ERROR(ContinueLogBehind(fs_, clock_, dir_, state));
+  ETCDD_RETURN_IF_ERROR(server::ContinueLogBehind(fs_, clock_, dir_, state));
+  host_.Disconnect();  // a second transfer may still be loading a backend
   ETCDD_RETURN_IF_ERROR(RemoveStorage(log));
   ETCDD_LOG(kInfo, "received the state of another member; the damaged storage is removed",
             {{"snapshot-index", state.index}, {"bytes", receiver_->bytes()}});
   return absl::OkStatus();
 }
 
-absl::Status Repairer::ReceiveState(const LogFacts& log) {
+absl::Status Repairer::ReceiveState(const server::LogFacts& log) {
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
   ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, log.cluster_id, log.member_id));
-  host_.RefuseWith("this member repairs its storage: it waits for the state of another member");
-  receiver_.emplace(&images_, log.begin_index);
+  host_.RefuseWith(membership::Activity::kRepairs,
+                   "this member repairs its storage: it waits for the state of another member");
+  receiver_.emplace(receiving_, log.begin_index);
   host_.Connect({log.member_id, log.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
                  std::string(server::kEtcdVersion)});
   host_.Receive(&*receiver_);
   joining::LogRateLimiter log_limiter(clock_);
-  while (true) {
-    ETCDD_ASSIGN_OR_RETURN(const PeerUrls senders, FindSenders(log));
+  // The first round is short, so that a silent member costs little.
+  for (absl::Duration timeout = config_.timeouts().Question();;
+       timeout = PeerTimeout(kAnswerWaitMin)) {
+    ETCDD_ASSIGN_OR_RETURN(const server::PeerUrls senders, FindSenders(log, timeout));
     // The leader's is the newest, and it keeps the entries behind it.
     for (const bool of_leader : {true, false}) {
       for (const std::vector<std::string>& urls : senders) {
@@ -240,15 +257,19 @@ absl::Status Repairer::ReceiveState(const LogFacts& log) {
   }
 }
 
-absl::StatusOr<PeerUrls> Repairer::FindSenders(const LogFacts& log) {
-  PeerUrls senders;
-  Owner self{log.member_id, log.cluster_id, {}, {}};
-  const bool has_served = fs_.Exists(OwnerPath(dir_));
+absl::StatusOr<server::PeerUrls> Repairer::FindSenders(const server::LogFacts& log,
+                                                       absl::Duration timeout) {
+  server::PeerUrls senders;
+  server::Owner self{log.member_id, log.cluster_id, {}, {}};
+  const bool has_served = fs_.Exists(server::OwnerPath(dir_));
   size_t strangers = 0;
-  for (const std::vector<std::string>& urls : damage_.others) {
-    const auto reply =
-        host_.Ask(urls, {"GET", "/members", {}, {}, {}}, PeerTimeout(kAnswerWaitMin));
-    ETCDD_RETURN_IF_ERROR(CheckStop());
+  std::vector<membership::PeerIdentity> listing;  // the senders that list this member
+  const std::vector<server::PeerAnswer> answers = server::AskEach(
+      server::InAnyCluster(host_), damage_.others, {"GET", "/members", {}, {}, {}}, timeout);
+  ETCDD_RETURN_IF_ERROR(CheckStop());
+  for (size_t at = 0; at < answers.size(); ++at) {
+    const std::vector<std::string>& urls = damage_.others[at];
+    const server::PeerAnswer& reply = answers[at];
     if (!reply.ok() || reply->status != 200) {
       refusal_ = absl::StrCat(urls.front(), " does not serve");
     } else if (membership::MemberIdFromText(reply->cluster_id) != log.cluster_id) {
@@ -265,6 +286,7 @@ absl::StatusOr<PeerUrls> Repairer::FindSenders(const LogFacts& log) {
                                 "restored from a backup. ", HowToReplace(config_, log.member_id));
       } else {
         senders.push_back(urls);
+        if (listed != members.end()) listing.push_back(reply->sender);
       }
     }
   }
@@ -275,10 +297,24 @@ absl::StatusOr<PeerUrls> Repairer::FindSenders(const LogFacts& log) {
   }
   // The state goes to the member's URLs, whoever has asked for it.
   ETCDD_RETURN_IF_ERROR(CheckNoTwin(host_, config_, self));
+  ETCDD_RETURN_IF_ERROR(LearnHistory(listing));
   return senders;
 }
 
-void Repairer::AskForState(const std::vector<std::string>& urls, const LogFacts& log,
+absl::Status Repairer::LearnHistory(const std::vector<membership::PeerIdentity>& senders) {
+  membership::PeerIdentity own = host_.peer_client()->IdentityFor(0);
+  if (own.bootstrap.state != membership::BootstrapId::State::kMissing) return absl::OkStatus();
+  std::vector<membership::BootstrapId> told;
+  for (const membership::PeerIdentity& sender : senders) {
+    if (membership::VerifyPeer(own, sender).ok()) told.push_back(sender.bootstrap);
+  }
+  own.bootstrap = membership::CommonBootstrapId(told);
+  if (!own.bootstrap.known()) return absl::OkStatus();
+  host_.peer_client()->Identify(own);
+  return server::SaveToldBootstrapId(fs_, dir_, own.cluster_id, own.member_id, own.bootstrap);
+}
+
+void Repairer::AskForState(const std::vector<std::string>& urls, const server::LogFacts& log,
                            bool of_leader) {
   nlohmann::json body;
   body["member"] = base::LogId(log.member_id);
@@ -307,8 +343,9 @@ void Repairer::WaitForState() {
 
 }  // namespace
 
-absl::StatusOr<DamagedPart> Repair(server::Host& host, const Config& config, Damage damage) {
-  Repairer repairer(host, config, std::move(damage));
+absl::StatusOr<DamagedPart> Repair(server::Host& host, const Config& config, server::Damage damage,
+                                   server::InstallOptions receiving) {
+  Repairer repairer(host, config, std::move(damage), std::move(receiving));
   ETCDD_RETURN_IF_ERROR(repairer.Run());
   return repairer.part();
 }

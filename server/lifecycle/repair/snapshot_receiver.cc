@@ -4,8 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/base/status_macros.h"
-#include "server/images/image_transfer.h"
+#include "server/images/receive_image.h"
 
 namespace etcdd::repair {
 namespace {
@@ -43,8 +42,7 @@ absl::StatusOr<std::unique_ptr<consensus::ImageSink>> SnapshotReceiver::OnImage(
     return absl::FailedPreconditionError(absl::StrCat("the image is the state as of index ", index,
                                                       ", and index ", index_min_, " is needed"));
   }
-  ETCDD_ASSIGN_OR_RETURN(auto sink, server::ReceiveImage(*images_, index));
-  return std::make_unique<CountingSink>(std::move(sink), bytes_);
+  return std::make_unique<CountingSink>(server::ReceiveImage(options_, index), bytes_);
 }
 
 }  // namespace etcdd::repair

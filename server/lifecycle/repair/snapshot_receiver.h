@@ -9,19 +9,19 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "raft/types.h"
 #include "server/consensus/transport.h"
-#include "snap/db_file.h"
+#include "server/images/install_image.h"
 
 namespace etcdd::repair {
 
 class SnapshotReceiver final : public consensus::TransportEvents {
  public:
-  // `images` stores the snapshot and must outlive this object. A snapshot with an index below
-  // `index_min` is rejected.
-  SnapshotReceiver(snap::DbFiles* images, uint64_t index_min)
-      : images_(images), index_min_(index_min) {}
+  // A snapshot with an index below `index_min` is rejected.
+  SnapshotReceiver(server::InstallOptions options, uint64_t index_min)
+      : options_(std::move(options)), index_min_(index_min) {}
 
   // The snapshot's metadata. Set once the snapshot is complete and durable.
   const std::optional<raft::Snapshot>& received() const { return received_; }
@@ -40,7 +40,7 @@ class SnapshotReceiver final : public consensus::TransportEvents {
   bool IsRemoved(raft::NodeId /*id*/) const override { return false; }
 
  private:
-  snap::DbFiles* const images_;
+  const server::InstallOptions options_;
   const uint64_t index_min_;
   std::optional<raft::Snapshot> received_;
   bool removed_ = false;

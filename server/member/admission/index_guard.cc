@@ -18,6 +18,12 @@ constexpr uint64_t kRefusing = 58;
 constexpr uint64_t kFull = 63;
 constexpr uint64_t kWhole = 64;
 
+// So much memory of leases does not count against keys. It comes from the clients' part of the
+// pool.
+uint64_t ExemptBytesMax(const MemoryBudget& budget) {
+  return std::min(budget.index_bytes_max / 8, Less(budget.pool_bytes, budget.index_bytes_max) / 4);
+}
+
 // A key in the index and in its lease, beside the two copies of its bytes.
 constexpr uint64_t kBytesPerAttachedKey = 128;
 
@@ -87,17 +93,29 @@ void IndexGuard::WarnOfLeaseEnd() const {
             {{"limit-bytes", budget_.limit_bytes}, {"needed-bytes", enough}});
 }
 
+uint64_t IndexGuard::BytesAbovePool(uint64_t bytes) const {
+  return Less(others_.auth_bytes, Less(std::max(budget_.pool_bytes, bytes_max_), bytes));
+}
+
 IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
   const uint64_t step = bytes_max_ / kWhole;
-  if (bytes >= kFull * step) return State::kFull;
-  if (bytes >= kRefusing * step) return State::kRefusing;
+  const uint64_t against_keys = bytes - exempt_bytes_;
+  const uint64_t above_pool = BytesAbovePool(bytes);
+  if (against_keys >= kFull * step) return State::kFull;
+  // The reserve for new connections is seldom in use, so keys may overdraw the pool by that much.
+  if (against_keys >= kRefusing * step || above_pool > budget_.newcomer_bytes) {
+    return State::kRefusing;
+  }
+  if (bytes >= kRefusing * step || above_pool > 0) return State::kRefusingLeases;
   return bytes >= kFilling * step ? State::kFilling : State::kRoom;
 }
 
 void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
                         const Others& others) {
   largest_lease_ = LargestLease(lessor);
-  bytes_ = stats.key_bytes + lessor.bytes() + largest_lease_.bytes();
+  lease_bytes_ = lessor.bytes() + largest_lease_.bytes();
+  exempt_bytes_ = std::min(lessor.bytes_without_keys(), ExemptBytesMax(budget_));
+  bytes_ = stats.key_bytes + lease_bytes_;
   keys_ = stats.index_keys;
   leases_ = lessor.size();
   others_ = others;
@@ -110,6 +128,7 @@ void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& less
   if (now == before) return;
   constexpr std::array kTexts = {"the key index has room again",
                                  "the key index has nearly filled the memory it may take",
+                                 "no memory for new leases; requests that grant them are refused",
                                  "no memory for new keys; requests that add keys are refused",
                                  "no memory for new keys; this member raises the NOSPACE alarm"};
   const auto level = now == State::kRoom ? base::LogLevel::kInfo : base::LogLevel::kWarn;
@@ -120,6 +139,8 @@ void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& less
              {"watches", others_.watches},
              {"index-bytes", bytes_},
              {"index-bytes-max", bytes_max_},
+             {"leases-bytes", lease_bytes_},
+             {"auth-bytes", others_.auth_bytes},
              {"connections-and-watches-bytes", others_.open_bytes},
              {"excess-unaccounted-bytes", others_.unaccounted_bytes},
              {"largest-lease-keys", largest_lease_.keys}});
@@ -147,6 +168,30 @@ bool IndexGuard::HasRoom(uint64_t attached) const {
   return attached == 0 || StateAt(bytes_ + expected_bytes() + attached) < State::kRefusing;
 }
 
+const char* IndexGuard::Advice() const {
+  const uint64_t key_bytes = bytes_ - lease_bytes_;
+  // Users and roles matter only near the end of the pool; a state ends a step below its start.
+  const uint64_t auth_bytes =
+      BytesAbovePool(bytes_ + bytes_max_ / kWhole) > 0 ? others_.auth_bytes : 0;
+  if (others_.unaccounted_bytes > std::max({key_bytes, lease_bytes_, auth_bytes})) {
+    return "most memory is unaccounted: restart the member if that lasts";
+  }
+  if (auth_bytes > std::max(key_bytes, lease_bytes_)) {
+    return "users, roles and tokens take the most: delete unused users and roles";
+  }
+  return lease_bytes_ > key_bytes
+             ? "leases take the most: revoke unused ones (`etcdctl lease list`)"
+             : "keys and their history take the most: delete unused keys and compact";
+}
+
+std::string IndexGuard::Describe() const {
+  using base::ShortSize;
+  return absl::StrCat(keys_, " keys and their history take ", ShortSize(bytes_ - lease_bytes_),
+                      " and ", leases_, " leases take ", ShortSize(lease_bytes_), " of ",
+                      ShortSize(bytes_max_), "; users, roles and tokens take another ",
+                      ShortSize(others_.auth_bytes), "; ", Advice());
+}
+
 absl::Status IndexGuard::NoRoom(uint64_t attached) const {
   std::string text = absl::StrCat("etcdserver: no memory for new keys: ", keys_, " keys, ", leases_,
                                   " leases and ", others_.watches, " watches take ", bytes_, " of ",
@@ -162,14 +207,23 @@ absl::Status IndexGuard::NoRoom(uint64_t attached) const {
     absl::StrAppend(&text, "; keys on their way to leases need ", expected_bytes() + attached,
                     " more");
   }
-  return absl::ResourceExhaustedError(
-      absl::StrCat(text, "; compact, delete keys in portions, or give the member more memory"));
+  absl::StrAppend(&text, "; compact, delete keys in portions, or give the member more memory");
+  if (state_ >= State::kFilling) absl::StrAppend(&text, "; ", Advice());
+  return absl::ResourceExhaustedError(text);
 }
 
 absl::Status IndexGuard::CheckLease() const {
-  if (state_ < State::kRefusing) return absl::OkStatus();
+  if (state_ < State::kRefusingLeases) return absl::OkStatus();
+  return absl::ResourceExhaustedError(absl::StrCat(
+      "etcdserver: no memory for new leases and watches on this member; its log has the numbers; ",
+      Advice(), ", or give the member more memory"));
+}
+
+absl::Status IndexGuard::CheckAuthRecord() const {
+  if (BytesAbovePool(bytes_) == 0 && others_.unaccounted_bytes == 0) return absl::OkStatus();
   return absl::ResourceExhaustedError(
-      "etcdserver: no memory for new leases and watches on this member; its log has the numbers");
+      absl::StrCat("etcdserver: no memory for new users, roles and permissions on this member; ",
+                   Advice(), ", or give the member more memory"));
 }
 
 absl::Status IndexGuard::CheckPut(std::string_view key, int64_t lease,

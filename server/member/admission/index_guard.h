@@ -5,6 +5,10 @@
 // at last the member raises the NOSPACE alarm, which keeps other members from writing what this one
 // cannot hold.
 //
+// Any client may grant leases, and no quota limits them. So they are refused first, and keys then
+// still have some memory. Users, roles and tokens take from the pool, not from the share of keys.
+// They cause refusals only when they fill the pool together with keys and leases.
+//
 // A lease that expires deletes all its keys at once, and that cannot be refused. So the memory for
 // deleting the largest lease counts as taken. One is enough: deletions are applied in turn.
 //
@@ -14,6 +18,7 @@
 // Confined to the loop.
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
@@ -41,9 +46,10 @@ class IndexGuard {
  public:
   enum class State {
     kRoom,
-    kFilling,   // worth a line in the log
-    kRefusing,  // new keys are refused here
-    kFull,      // all members are to refuse puts
+    kFilling,         // worth a line in the log
+    kRefusingLeases,  // new leases are refused here
+    kRefusing,        // ... and new keys
+    kFull,            // all members are to refuse puts
   };
 
   // `budget` outlives it, and may change.
@@ -54,6 +60,7 @@ class IndexGuard {
     uint64_t open_bytes = 0;  // likewise
     // Unaccounted memory, if it leaves no room for new keys. It raises no alarm: it may soon pass.
     uint64_t unaccounted_bytes = 0;
+    uint64_t auth_bytes = 0;  // users, roles and tokens
   };
   // What there is now. Logs what has changed.
   void Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor, const Others& others);
@@ -68,10 +75,14 @@ class IndexGuard {
 
   State state() const { return state_; }
   uint64_t bytes() const { return bytes_; }
+  // What fills the memory, with figures, and how to free it.
+  std::string Describe() const;
 
-  // OK unless there is no room for another lease. Says nothing of what the member holds:
-  // any client may ask for one.
+  // OK unless there is no room for another lease. The error has no figures, because any client may
+  // ask for a lease.
   absl::Status CheckLease() const;
+  // OK unless there is no room for another user, role, or grant to one of them.
+  absl::Status CheckAuthRecord() const;
   // OK unless the put would make a key, or attach one to `lease`, and there is no room for that.
   absl::Status CheckPut(std::string_view key, int64_t lease, const mvcc::Store& store) const;
   // The same for all puts of a Txn, whichever branch it will take.
@@ -94,11 +105,17 @@ class IndexGuard {
   bool HasRoom(uint64_t attached) const;
   absl::Status NoRoom(uint64_t attached) const;
   State StateAt(uint64_t bytes) const;
+  // By how much users, roles and tokens overfill the pool, beside `bytes` of keys and leases.
+  uint64_t BytesAbovePool(uint64_t bytes) const;
+  // Names the largest part and its remedy, without figures.
+  const char* Advice() const;
 
   const MemoryBudget& budget_;
   uint64_t bytes_max_ = budget_.index_bytes_max;  // as of the last Update
   State state_ = State::kRoom;
   uint64_t bytes_ = 0;
+  uint64_t lease_bytes_ = 0;   // the part of bytes_ that is not the index
+  uint64_t exempt_bytes_ = 0;  // the part of lease_bytes_ that does not count against new keys
   uint64_t keys_ = 0;
   uint64_t leases_ = 0;
   Others others_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "proto/rpc.pb.h"
 #include "server/base/log.h"
@@ -12,8 +13,8 @@ namespace {
 // The margin below the quota is the largest request, within these parts of the quota.
 constexpr int64_t kSmallestMarginPart = 10;
 constexpr int64_t kLargestMarginPart = 4;
-// The disk must have room for the margin, or for this much.
-constexpr int64_t kDiskMarginBytesMax = 64 << 20;
+// A larger request counts as one of this size.
+constexpr int64_t kMarginRequestBytesMax = 64 << 20;
 
 std::string NoSpaceRequest(etcdserverpb::AlarmRequest::AlarmAction action, uint64_t member_id) {
   etcdserverpb::AlarmRequest request;
@@ -27,6 +28,9 @@ std::string NoSpaceRequest(etcdserverpb::AlarmRequest::AlarmAction action, uint6
 
 // One proposal at a time is enough, however many requests hit the quota.
 void NoSpaceAlarm::Raise(int64_t cost, base::Task then) {
+  // A standby refuses its own clients, and never stops the voters' writes.
+  const membership::Member* const self = parts_.cluster->member(parts_.cluster->local_member_id());
+  if (parts_.options->standby && (self == nullptr || self->is_learner)) return then();
   if (cost >= refused_cost_) {
     refused_cost_ = cost;
     refused_at_ = parts_.clock->Monotonic();
@@ -45,7 +49,26 @@ void NoSpaceAlarm::Raise(int64_t cost, base::Task then) {
       Proposer::kMemberItself);
 }
 
+bool NoSpaceAlarm::IsRaisedByPeer() const {
+  if (!parts_.alarms->Active(apply::kAlarmNoSpace)) return false;
+  return std::ranges::any_of(parts_.alarms->List(apply::kAlarmNoSpace), [this](const auto& alarm) {
+    return parts_.alarms->IsFromMember(alarm) && !IsInCharge(alarm);
+  });
+}
+
+void NoSpaceAlarm::RaiseIfExceeded() {
+  if (!is_exceeded_ || std::exchange(checking_, true)) return;
+  parts_.member->LinearizableRead([this](const absl::Status& status) {
+    checking_ = false;
+    if (!status.ok()) return;
+    if (parts_.store->finished_compact_revision() < parts_.store->compact_revision()) return;
+    is_exceeded_ = false;
+    if (!parts_.quota->Available(apply::kPutCostBytes)) Raise(/*cost=*/0, [] {});
+  });
+}
+
 void NoSpaceAlarm::OnTick() {
+  RaiseIfExceeded();
   if (!parts_.options->auto_disarm_nospace) return;
   const absl::Duration now = parts_.clock->Monotonic();
   if (now - refused_at_ > kRefusalRemembered) refused_cost_ = 0;
@@ -78,21 +101,21 @@ void NoSpaceAlarm::OnTick() {
 bool NoSpaceAlarm::HasRoom() const {
   const int64_t limit = parts_.quota->limit_bytes();
   auto margin = static_cast<int64_t>(
-      std::min<uint64_t>(parts_.options->request_bytes_max, kDiskMarginBytesMax));
+      std::min<uint64_t>(parts_.options->request_bytes_max, kMarginRequestBytesMax));
   if (limit > 0) {
     margin = std::clamp(margin, limit / kSmallestMarginPart, limit / kLargestMarginPart);
   }
-  const auto disk_margin = static_cast<uint64_t>(std::min(margin, kDiskMarginBytesMax));
-  return parts_.quota->Available(margin + std::max(refused_cost_, apply::kPutCostBytes)) &&
-         parts_.index->state() < IndexGuard::State::kRefusing &&
-         (parts_.disk_free_bytes == nullptr || parts_.disk_free_bytes() >= disk_margin);
+  const int64_t needed = margin + std::max(refused_cost_, apply::kPutCostBytes);
+  return std::cmp_greater(parts_.quota->free_bytes(), needed) &&
+         parts_.index->state() < IndexGuard::State::kRefusing && !parts_.disk->NeedsAlarm();
 }
 
 std::optional<apply::Alarm> NoSpaceAlarm::FindNeedless() const {
   const bool room_has_lasted =
       room_since_.has_value() && parts_.clock->Monotonic() - *room_since_ >= kRoomLastsMin;
   for (const apply::Alarm& alarm : parts_.alarms->List(apply::kAlarmNoSpace)) {
-    if (!parts_.alarms->IsFromMember(alarm) || !IsInCharge(alarm)) continue;
+    if (!parts_.alarms->IsFromMember(alarm)) continue;
+    if (!IsInCharge(alarm) && !parts_.disk->IsLeftBehind(alarm.member_id)) continue;
     if (alarm.member_id != parts_.cluster->local_member_id() || room_has_lasted) return alarm;
   }
   return std::nullopt;
@@ -120,10 +143,12 @@ void NoSpaceAlarm::End(const apply::Alarm& alarm) {
       [this, id = alarm.member_id](const absl::Status& status, const base::Reply&) {
         changing_ = false;
         if (!status.ok()) return;
-        const bool own = id == parts_.cluster->local_member_id();
+        const char* reason = "the cluster goes on without that member";
+        if (parts_.cluster->member(id) == nullptr) reason = "that member has left the cluster";
+        if (id == parts_.cluster->local_member_id()) reason = "there is room again";
         ETCDD_LOG(kInfo, "ended the NOSPACE alarm",
                   {{"from", base::LogId(id)},
-                   {"reason", own ? "there is room again" : "that member has left the cluster"},
+                   {"reason", reason},
                    {"db-size-bytes", parts_.quota->used_bytes()},
                    {"quota-size-bytes", parts_.quota->limit_bytes()}});
       },

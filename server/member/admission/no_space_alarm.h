@@ -1,7 +1,8 @@
 #pragma once
 
 // Raises this member's NOSPACE alarm, and ends it when there is room again. It also ends the alarm
-// of a member that has left the cluster. It never ends one that a client has raised (MAINT-011).
+// of a member that has left the cluster, or is full and not needed for the quorum. It never ends
+// one that a client has raised (MAINT-011).
 //
 // Both are etcd's ordinary alarm entries, so members of every release apply them alike. Only their
 // mark says that no client sent them (apply/alarm_store.h).
@@ -9,16 +10,16 @@
 // Confined to the loop.
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
-#include <utility>
 
 #include "absl/time/time.h"
+#include "mvcc/store/store.h"
 #include "server/apply/alarm_store.h"
 #include "server/apply/quota.h"
 #include "server/base/clock.h"
 #include "server/base/strand.h"
+#include "server/member/admission/disk_guard.h"
 #include "server/member/admission/index_guard.h"
 #include "server/member/etcd_server_options.h"
 #include "server/member/member_core.h"
@@ -45,17 +46,24 @@ class NoSpaceAlarm {
     const apply::Quota* quota = nullptr;
     const IndexGuard* index = nullptr;
     MemberCore* member = nullptr;
-    std::function<uint64_t()> disk_free_bytes;  // null: there is always room
+    const DiskGuard* disk = nullptr;
+    const mvcc::Store* store = nullptr;
   };
-  explicit NoSpaceAlarm(Parts parts) : parts_(std::move(parts)) {}
+  explicit NoSpaceAlarm(const Parts& parts) : parts_(parts) {}
 
   // `cost`: of the request that the quota has refused, or 0. `then` runs once the alarm is in
   // force, or at once if it is, or is on its way.
   void Raise(int64_t cost, base::Task then);
   // Called now and then.
   void OnTick();
+  // A put through another member has exceeded this member's quota. The alarm follows if the quota
+  // is still exceeded when this member has caught up and has finished its compactions.
+  void OnQuotaExceeded() { is_exceeded_ = true; }
+  // Whether another member has raised its alarm by itself.
+  bool IsRaisedByPeer() const;
 
  private:
+  void RaiseIfExceeded();
   bool HasRoom() const;
   // An alarm that is to end now.
   std::optional<apply::Alarm> FindNeedless() const;
@@ -67,6 +75,8 @@ class NoSpaceAlarm {
 
   const Parts parts_;
   bool raising_ = false;
+  bool is_exceeded_ = false;  // OnQuotaExceeded, until it is checked
+  bool checking_ = false;
   bool changing_ = false;  // OnTick's read or proposal is under way
   int64_t refused_cost_ = 0;
   absl::Duration refused_at_;

@@ -3,7 +3,8 @@
 // Gives this member the bootstrap id of its cluster. One history never gets two ids (ADR 0024):
 //
 //   - In a founded or restored cluster the leader publishes first, and its entry carries the id.
-//   - A member that has missed that entry, or joins later, takes the id from any verified peer.
+//   - A member that joins later has saved the id before it starts.
+//   - A member that has missed that entry, or has lost the id, takes it from any verified peer.
 //   - An upgraded cluster has none. Its leader chooses one after every member has answered that it
 //     has none and is not choosing one.
 //

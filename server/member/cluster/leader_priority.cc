@@ -1,10 +1,8 @@
 #include "server/member/cluster/leader_priority.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
-#include "server/base/condition.h"
 #include "server/base/log.h"
 
 namespace etcdd::server {
@@ -17,21 +15,17 @@ constexpr int kKeptForTimeouts = 300;
 constexpr uint32_t kWaitDoublingsMax = 8;
 constexpr absl::Duration kResignationCountsFor = absl::Hours(24);
 
-bool RulesOutLeading(const v1::Condition& condition) {
-  using enum base::ConditionKind;
-  constexpr std::array kKinds = {kCorruptionAlarm, kCertificateExpired, kDiskStalled,
-                                 kKeyMemoryFull,   kDiskSlow,           kMemberBehind};
-  return std::ranges::any_of(kKinds, [&condition](base::ConditionKind kind) {
-    return base::ConditionTexts()[static_cast<size_t>(kind)].name == condition.name();
-  });
+bool HasFaultForLeading(const MemberFacts& member) {
+  return member.has_corruption_alarm || member.certificate_is_expired || member.disk_is_stalled ||
+         member.key_memory_is_full || member.disk_is_slow || member.is_behind;
 }
 
 }  // namespace
 
 void LeaderPriority::OnTick() {
-  std::erase_if(priorities_, [this](const auto& one) { return Find(one.first).id() == 0; });
-  for (const v1::MemberOverview& member : parts_.overview->members()) {
-    if (member.is_reachable()) priorities_[member.id()] = member.vitals().leader_priority();
+  std::erase_if(priorities_, [this](const auto& one) { return Find(one.first).id == 0; });
+  for (const MemberFacts& member : parts_.facts->members) {
+    if (member.is_reachable) priorities_[member.id] = member.leader_priority;
   }
   const absl::Duration now = parts_.clock->Monotonic();
   if (now - steady_since_ > kKeptForTimeouts * options_.election_timeout + 2 * Wait()) {
@@ -87,14 +81,8 @@ void LeaderPriority::AddVitals(v1::Vitals* vitals) const {
 }
 
 uint64_t LeaderPriority::RankOf(uint64_t id) const {
-  const v1::Vitals& vitals = Find(id).vitals();
-  return vitals.is_fit_to_lead() ? vitals.leader_priority() : 0;
-}
-
-const v1::MemberOverview& LeaderPriority::Find(uint64_t id) const {
-  const auto& members = parts_.overview->members();
-  const auto found = std::ranges::find(members, id, &v1::MemberOverview::id);
-  return found == members.end() ? v1::MemberOverview::default_instance() : *found;
+  const MemberFacts& member = Find(id);
+  return member.is_fit_to_lead ? member.leader_priority : 0;
 }
 
 uint64_t LeaderPriority::PriorityOf(uint64_t id) const {
@@ -104,33 +92,29 @@ uint64_t LeaderPriority::PriorityOf(uint64_t id) const {
 
 // As the leader, it must reach every voter that the present one reaches.
 bool LeaderPriority::IsHealthy() const {
-  if (is_stopping_ || !parts_.can_lead() || !Find(leader_).is_reachable()) return false;
-  for (const v1::Condition& each : parts_.overview->conditions()) {
-    if (each.member_id() == options_.member_id && RulesOutLeading(each)) return false;
-  }
-  for (const v1::Link& link : Find(leader_).vitals().links()) {
-    const v1::MemberOverview& other = Find(link.member_id());
-    if (link.error().empty() && !other.is_learner() && !other.is_reachable()) return false;
+  if (is_stopping_ || !parts_.can_lead() || !Find(leader_).is_reachable) return false;
+  if (HasFaultForLeading(Find(options_.member_id))) return false;
+  for (const uint64_t id : Find(leader_).reaches) {
+    if (!Find(id).is_learner && !Find(id).is_reachable) return false;
   }
   // A leader that runs etcd tells no links.
   int majority = 0;
-  for (const v1::MemberOverview& member : parts_.overview->members()) {
-    if (!member.is_learner()) majority += member.is_reachable() ? 1 : -1;
+  for (const MemberFacts& member : parts_.facts->members) {
+    if (!member.is_learner) majority += member.is_reachable ? 1 : -1;
   }
   return majority > 0;
 }
 
 bool LeaderPriority::HasBetterRival() const {
-  return std::ranges::any_of(parts_.overview->members(), [this](const v1::MemberOverview& other) {
-    const uint64_t rank = RankOf(other.id());
-    return rank > options_.priority ||
-           (rank == options_.priority && other.id() < options_.member_id);
+  return std::ranges::any_of(parts_.facts->members, [this](const MemberFacts& other) {
+    const uint64_t rank = RankOf(other.id);
+    return rank > options_.priority || (rank == options_.priority && other.id < options_.member_id);
   });
 }
 
 // The leader's count matters if this member crashes whenever it leads, and so forgets its own.
 absl::Duration LeaderPriority::Wait() const {
-  const uint32_t transfers = std::max({1U, requests_, Find(leader_).vitals().priority_transfers()});
+  const uint32_t transfers = std::max({1U, requests_, Find(leader_).priority_transfers});
   return (kAskAfterTimeouts << std::min(transfers - 1, kWaitDoublingsMax)) *
          options_.election_timeout;
 }

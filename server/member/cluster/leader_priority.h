@@ -19,6 +19,7 @@
 #include "absl/time/time.h"
 #include "proto/overview.pb.h"
 #include "server/base/clock.h"
+#include "server/health/facts.h"
 #include "server/member/member_core.h"
 
 namespace etcdd::server {
@@ -29,7 +30,7 @@ class LeaderPriority {
   struct Parts {
     const base::Clock* clock = nullptr;
     MemberCore* member = nullptr;
-    const v1::OverviewResponse* overview = nullptr;  // of the last round
+    const ClusterFacts* facts = nullptr;  // of the last round
     // It is a voter that serves, and its disk keeps up at this moment.
     std::function<bool()> can_lead;
   };
@@ -54,7 +55,7 @@ class LeaderPriority {
   uint64_t RankOf(uint64_t id) const;
 
  private:
-  const v1::MemberOverview& Find(uint64_t id) const;
+  const MemberFacts& Find(uint64_t id) const { return parts_.facts->Of(id); }
   uint64_t PriorityOf(uint64_t id) const;
   bool IsHealthy() const;
   bool HasBetterRival() const;

@@ -43,7 +43,7 @@ void Leadership::OnTick() {
 
 void Leadership::OnLeader(uint64_t leader) {
   leader_ = leader;
-  heard_at_.clear();
+  last_answers_.clear();
   const uint64_t term = parts_.member->raft_term();
   deposed_ = std::exchange(leader_term_, term) < term;
   stall_watch_ = StallWatch(options_.election_timeout / 2);
@@ -58,6 +58,19 @@ void Leadership::OnLeader(uint64_t leader) {
             absl::StrCat("raft.node: ", base::LogId(parts_.cluster->local_member_id()),
                          " elected leader ", base::LogId(leader_), " at term ",
                          parts_.member->raft_term()));
+}
+
+void Leadership::OnHeartbeatAnswer(uint64_t member) {
+  last_answers_[member] = {parts_.clock->Monotonic(),
+                           parts_.network->ActiveSince(member).has_value()};
+}
+
+bool Leadership::Reaches(uint64_t member) const {
+  if (parts_.network->ActiveSince(member).has_value()) return true;
+  // An answer from before the connection broke proves nothing: the member may have stopped since.
+  const auto answer = last_answers_.find(member);
+  return answer != last_answers_.end() && !answer->second.was_connected &&
+         parts_.clock->Monotonic() - answer->second.at < options_.election_timeout / 2;
 }
 
 bool Leadership::ExpectsLeader() const {
@@ -151,7 +164,7 @@ void Leadership::BeginMove(Moving move) {
 }
 
 void Leadership::TransferIfCaughtUp(Moving& move) {
-  if (!move.awaited_index.has_value() || !parts_.network->ActiveSince(move.target)) return;
+  if (!move.awaited_index.has_value() || !Reaches(move.target)) return;
   const raft::NodeStatus status = parts_.raft_status();
   const auto target = std::ranges::find(status.peers, move.target, &raft::PeerStatus::id);
   if (target == status.peers.end() || target->match < *move.awaited_index) return;
@@ -173,7 +186,7 @@ void Leadership::FinishMoves() {
                  {"new-leader-member-id", base::LogId(move.target)}});
       move.done(absl::OkStatus(), {});
     } else if (parts_.member->stopped() || move.deadline <= now ||
-               (move.while_connected && !parts_.network->ActiveSince(move.target))) {
+               (move.while_connected && !Reaches(move.target))) {
       move.done(absl::UnknownError("etcdserver: request timed out, leader transfer took too long"),
                 {});
     } else {
@@ -191,12 +204,13 @@ uint64_t Leadership::Successor(uint64_t failed) const {
   std::tuple<bool, uint64_t, uint64_t, absl::Duration> best_rank;
   const absl::Duration lately = parts_.clock->Monotonic() - options_.election_timeout / 3;
   for (const raft::PeerStatus& peer : status.peers) {
-    const auto since = parts_.network->ActiveSince(peer.id);
-    if (peer.id == status.id || peer.learner || !since.has_value()) continue;
-    const auto heard = heard_at_.find(peer.id);
-    const std::tuple rank(heard != heard_at_.end() && heard->second >= lately,
+    if (peer.id == status.id || peer.learner || !Reaches(peer.id)) continue;
+    const absl::Duration since =
+        parts_.network->ActiveSince(peer.id).value_or(absl::InfiniteDuration());
+    const auto answer = last_answers_.find(peer.id);
+    const std::tuple rank(answer != last_answers_.end() && answer->second.at >= lately,
                           uses_priorities && peer.id != failed ? parts_.rank(peer.id) : 0,
-                          std::min(peer.match, status.hard_state.commit), -*since);
+                          std::min(peer.match, status.hard_state.commit), -since);
     if (best != 0 && rank <= best_rank) continue;
     best = peer.id;
     best_rank = rank;

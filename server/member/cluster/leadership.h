@@ -74,7 +74,7 @@ class Leadership {
   bool LacksMajority() const { return VacancyIsLong() && !ReachesMajority(); }
   // Raft follows another leader, or none.
   void OnLeader(uint64_t leader);
-  void OnHeartbeatAnswer(uint64_t member) { heard_at_[member] = parts_.clock->Monotonic(); }
+  void OnHeartbeatAnswer(uint64_t member);
 
   // To this voter, for a client.
   void Move(uint64_t target, Done done);
@@ -101,17 +101,24 @@ class Leadership {
     absl::Duration deadline;
     bool while_connected;  // given up when the target cannot be reached any more
     Done done;
-    // Raft takes no proposals during a transfer. So it begins only once the target is connected and
+    // Raft takes no proposals during a transfer. So it begins only once the target is reachable and
     // has the entries up to here; nullopt: it has begun.
     std::optional<uint64_t> awaited_index = std::nullopt;
   };
+  struct HeartbeatAnswer {
+    absl::Duration at;
+    bool was_connected = false;  // as the transport saw the member at that time
+  };
+  // Whether raft's messages get to this follower and back. They do while it is connected, and also
+  // while only the follower can open connections: it then answers heartbeats all the same.
+  bool Reaches(uint64_t member) const;
   void BeginMove(Moving move);
   void TransferIfCaughtUp(Moving& move);
   void FinishMoves();
   void HandOver(uint64_t failed, absl::AnyInvocable<void()> done);
   void FinishHandOver(absl::AnyInvocable<void()> done);
   void FinishGivingUp();
-  // Another voter that is connected; 0: there is none. Best is one that answers heartbeats, then
+  // Another voter that is reachable; 0: there is none. Best is one that answers heartbeats, then
   // one with a higher priority, then one that has all committed entries, then the one that has been
   // connected longest. The priority of `failed` does not count.
   uint64_t Successor(uint64_t failed = raft::kNoNode) const;
@@ -132,7 +139,7 @@ class Leadership {
   StallWatch stall_watch_{options_.election_timeout / 2};
   absl::Duration storage_suspect_until_ = -absl::InfiniteDuration();
   absl::Duration next_storage_question_ = -absl::InfiniteDuration();
-  std::map<uint64_t, absl::Duration> heard_at_;  // by member, in this leadership
+  std::map<uint64_t, HeartbeatAnswer> last_answers_;  // by member, in this leadership
   std::vector<Moving> moves_;
   absl::AnyInvocable<void()> given_up_;
   base::Lifetime lifetime_;

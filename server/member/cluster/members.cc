@@ -10,6 +10,7 @@
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/member/cluster/removal_context.h"
 #include "server/membership/peer_identity.h"
 
 namespace etcdd::server {
@@ -27,8 +28,6 @@ constexpr int kLearnerWaitTicks = 10;
 constexpr absl::Duration kLearnerLookInterval = absl::Milliseconds(5);
 // The context of a removal by a repair. Members of etcd and of etcdd 0.2 do not read it.
 constexpr char kRemovalForRepair[] = R"({"etcddRepair":true})";
-// That of an operator's removal under `auto`. Older releases do not read it either.
-constexpr char kRemovalKeepsOut[] = R"({"etcddKeepOut":true})";
 
 // What a peer answers to a promotion it refused, back as the error it was (http-endpoints.md).
 absl::Status PromotionStatus(const PeerReply& reply) {

@@ -3,13 +3,17 @@
 #include <utility>
 #include <vector>
 
+#include "server/apply/quota.h"
 #include "server/base/log.h"
+#include "server/member/admission/disk_guard.h"
+#include "server/member/admission/index_guard.h"
 #include "server/member/local_member.h"
+#include "server/member/memory_accounting.h"
 
 namespace etcdd::server {
 
-Standbys::Standbys(LocalMember* member, const v1::OverviewResponse* overview)
-    : member_(*member), overview_(*overview) {
+Standbys::Standbys(LocalMember* member, const DiskGuard* disk, const ClusterFacts* facts)
+    : member_(*member), disk_(*disk), facts_(*facts) {
   if (!member_.options().standby) return;
   member_.metrics().registry.AddGaugeFamily("etcdd_standby_lag_seconds",
                                             "This standby has every write that is older than this.",
@@ -22,10 +26,8 @@ Standbys::Standbys(LocalMember* member, const v1::OverviewResponse* overview)
 
 void Standbys::OnTick() {
   const std::set<uint64_t> earlier = std::exchange(ids_, {});
-  for (const v1::MemberOverview& one : overview_.members()) {
-    if (one.is_reachable() ? one.vitals().is_standby() : earlier.contains(one.id())) {
-      ids_.insert(one.id());
-    }
+  for (const MemberFacts& one : facts_.members) {
+    if (one.is_reachable ? one.is_standby : earlier.contains(one.id)) ids_.insert(one.id);
   }
   if (member_.is_standby()) MeasureLag();
 }
@@ -41,6 +43,35 @@ void Standbys::AddVitals(v1::Vitals* vitals) const {
   vitals->set_is_standby(true);
   vitals->set_standby_lag_seconds(
       complete_until_.has_value() ? static_cast<float>(absl::ToDoubleSeconds(Lag())) : -1.0F);
+}
+
+void Standbys::OnHashCompared(int64_t revision, bool differs) {
+  if (revision < compared_revision_) return;
+  compared_revision_ = revision;
+  if (std::exchange(differs_, differs) == differs) return;
+  if (differs) {
+    ETCDD_LOG(kError,
+              "this standby holds other data than the voters, and refuses requests; stop it, move "
+              "its data directory away, and start it again",
+              {{"revision", revision}});
+  } else {
+    ETCDD_LOG(kInfo, "this standby holds the voters' data again", {{"revision", revision}});
+  }
+}
+
+bool Standbys::is_corrupt() const { return differs_ && member_.is_standby(); }
+
+std::optional<std::string> Standbys::LackOfSpace() const {
+  // Under the alarm the voters refuse puts too, and clients need a member for their deletes.
+  if (!member_.is_standby() || member_.alarms().Active(apply::kAlarmNoSpace)) return std::nullopt;
+  if (disk_.is_full()) return "the disk of this standby is full";
+  if (!member_.quota().Available(apply::kPutCostBytes)) {
+    return "this standby has reached its --quota-backend-bytes";
+  }
+  if (member_.memory().index_guard().state() >= IndexGuard::State::kRefusingLeases) {
+    return "keys and leases fill the memory of this standby";
+  }
+  return std::nullopt;
 }
 
 absl::Duration Standbys::Lag() const {

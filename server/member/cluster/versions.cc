@@ -8,6 +8,7 @@
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/membership/cluster_version.h"
+#include "server/membership/peer_identity.h"
 
 namespace etcdd::server {
 namespace {
@@ -204,6 +205,16 @@ bool Versions::OthersSupport(mvcc::FeatureLevel level) const {
   });
 }
 
+// Only releases from 1.0 on give a cluster a bootstrap id: in the founder's log entry, or once all
+// members have answered as such a release (ADR 0024). Its first revision stays set until an older
+// program is seen. An upgraded cluster has no first revision, so it does not record a rollback of
+// a member to 0.2. That rollback requires that no member runs with `auto` (docs/upgrades.md).
+bool Versions::RecordsRuleOutFirstRelease() const {
+  if (parts_.network->peers == nullptr) return false;
+  const membership::BootstrapId id = parts_.network->peers->IdentityFor(0).bootstrap;
+  return id.known() && (id.first_revision != 0 || parts_.is_auto);
+}
+
 bool Versions::MayBeBesideFirstRelease() const {
   if (parts_.cluster->feature_level() > 0) return false;
   return std::ranges::any_of(parts_.cluster->members(), [&](const membership::Member& member) {
@@ -212,7 +223,8 @@ bool Versions::MayBeBesideFirstRelease() const {
     if (told != feature_levels_max_.end()) {
       return told->second == 0 && !etcd_members_.contains(member.id);
     }
-    return !member.client_urls.empty() && !parts_.network->ActiveSince(member.id).has_value();
+    return !RecordsRuleOutFirstRelease() && !member.client_urls.empty() &&
+           !parts_.network->ActiveSince(member.id).has_value();
   });
 }
 

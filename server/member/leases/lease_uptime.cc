@@ -27,8 +27,9 @@ void LeaseUptime::Observe() {
   const LogProgress progress = parts_.progress();
   if (progress.applied_term != term_) return;
   const absl::Duration now = parts_.clock->Monotonic();
-  // An only voter renews without waiting for apply.
-  const bool overtakes = options_.fast_keep_alive && parts_.member->is_only_voter();
+  // An only member renews without waiting for apply.
+  const bool overtakes = options_.fast_keep_alive && parts_.member->is_only_voter() &&
+                         parts_.cluster->Learners().empty();
   if (overtakes || progress.applied != applied_ || progress.applied >= progress.committed) {
     applied_at_ = now;
   }

@@ -268,7 +268,10 @@ bool Leases::MayRenew(int64_t id, const LeaseCaller& caller) const {
 // LEASE-010. Another member may have applied such an entry already, and answered its client.
 bool Leases::NeedsApply(int64_t id, const LeaseCaller& caller) const {
   if (!options_.fast_keep_alive || caller.refused_by_member || !MayRenew(id, caller)) return true;
-  return backlog_->Affects(id) && !(parts_.member->is_only_voter() && parts_.lessor->Exists(id));
+  if (!backlog_->Affects(id)) return false;
+  // A learner may be a standby, which answers clients too.
+  const bool is_alone = parts_.member->is_only_voter() && parts_.cluster->Learners().empty();
+  return !is_alone || !parts_.lessor->Exists(id);
 }
 
 void Leases::RenewHere(KeepAlive keepalive, RenewDone done) {

@@ -260,6 +260,8 @@ ApplyLoop::Step ApplyLoop::ApplyRequest(const apply::InternalRequest& request,
   if (request.kind == RequestKind::kClusterMemberAttrSet && !awaited) {
     effects_.other_member_started = true;
   }
+  effects_.exceeds_quota |= result.raise_no_space && !awaited;
+  if (!awaited && IsDataWrite(request.kind)) effects_.others_bytes += entry.data.size();
   if (!awaited) return Step::kApplied;
   // An answer that is not complete may hold all that it was allowed to.
   const uint64_t held = result.read_reply ? room_for_results_ : result.reply.size();

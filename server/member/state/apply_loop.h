@@ -51,6 +51,13 @@
 
 namespace etcdd::server {
 
+// Whether such a request changes keys or leases. Clients get fair shares of these.
+inline bool IsDataWrite(apply::RequestKind kind) {
+  using Kind = apply::RequestKind;
+  return kind == Kind::kPut || kind == Kind::kTxn || kind == Kind::kDeleteRange ||
+         kind == Kind::kLeaseGrant || kind == Kind::kLeaseRevoke;
+}
+
 class ApplyLoop {
  public:
   // Of a request for which a client of this member waits.
@@ -65,7 +72,9 @@ class ApplyLoop {
     bool sets_version = false;  // the cluster's
     bool changes_auth = false;
     bool other_member_started = false;
-    uint64_t bytes = 0;  // of memory, about
+    bool exceeds_quota = false;  // by a put for which no client of this member waits
+    uint64_t bytes = 0;          // of memory, about
+    uint64_t others_bytes = 0;   // of data writes for which no client of this member waits
   };
 
   // The member around it.

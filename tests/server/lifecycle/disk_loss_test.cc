@@ -1,4 +1,4 @@
-#include "server/lifecycle/disk_loss.h"
+#include "server/health/process/disk_loss.h"
 
 #include <gtest/gtest.h>
 
@@ -46,6 +46,13 @@ TEST_F(DiskLossTest, TheListMustNameItAndAnother) {
   EXPECT_EQ(With("ac"), "asks 3");
   EXPECT_EQ(With("a"), "mistake");
   EXPECT_EQ(With("bc"), "mistake");
+}
+
+TEST_F(DiskLossTest, OneOfTwoDisksNeedsRepairs) {
+  config_.wal_dir = "/wal";
+  EXPECT_EQ(With("abc"), "asks 2 3");
+  config_.auto_repair = false;
+  EXPECT_EQ(With("abc"), "NO");
 }
 
 TEST_F(DiskLossTest, OtherUrlsCountByWhoAnswersThere) {

@@ -13,6 +13,7 @@ using enum StartAction;
 using Kind = SurveyedPeer::Kind;
 using Layout = DirectoryState::Layout;
 using Log = DirectoryState::Log;
+using Stage = FailoverRecord::Stage;
 using Note = DirectoryState::Note;
 
 // Member a of a, b and c, with data. Its peers are silent.
@@ -47,6 +48,31 @@ class StartDecisionTest : public ::testing::Test {
   }
   StartAction Next() const { return DecideStart(config_, facts_).action; }
 
+  static constexpr int kFailoverCases = 9;
+  void SetFailover(int number) {
+    dir_.failover.reset();
+    facts_.failover_refusal.reset();
+    const bool has_log = dir_.log == Log::kPresent;
+    if (number < 4 && has_log) dir_.failover.emplace().stage = static_cast<Stage>(number);
+    dir_.has_stale_failover = number == 4;
+    dir_.has_no_force_mark = number == 5;
+    if (number == 5 || number == 6) facts_.failover_refusal = absl::OkStatus();
+    if (number == 7) facts_.failover_refusal = absl::FailedPreconditionError("");
+  }
+
+  std::string BrokenFailover(StartAction action) const {
+    if (dir_.failover.has_value()) {
+      const Stage stage = dir_.failover->stage;
+      if (action == kRestart && stage != Stage::kClaimed) return "it serves before its claim";
+      if (action == kClaimFailover && stage != Stage::kWritten) return "it claims unfinished files";
+      return action == kWriteFailover && stage != Stage::kPrepared ? "it forces twice" : "";
+    }
+    if (action != kWriteFailover) return "";
+    if (!config_.force_new_cluster) return "it forces without the flag";
+    if (config_.IsAuto() && dir_.has_no_force_mark) return "it obeys a leftover flag";
+    return facts_.failover_refusal == absl::OkStatus() ? "" : "it forces without a plan";
+  }
+
   // False: there are not so many.
   bool SetCombination(int number) {
     const auto take = [&number](int count) {
@@ -57,11 +83,12 @@ class StartDecisionTest : public ::testing::Test {
     dir_.note = static_cast<Note>(take(static_cast<int>(Note::kRejoins) + 1));
     dir_.is_locked = take(2) == 1;
     dir_.noted.new_id = static_cast<uint64_t>(take(2));
-    SetAlone(take(2) == 1);
+    const int members = take(3);
+    SetAlone(members > 0);
+    dir_.members.has_writes = members < 2;
     config_.initial_cluster_state = take(2) == 1 ? "auto" : "new";
     config_.force_new_cluster = take(2) == 1;
-    config_.force_bump_revisions = static_cast<uint64_t>(take(2));
-    facts_.has_applied_forced_log = take(2) == 1;
+    SetFailover(take(kFailoverCases));
     const int applied = take(3);
     facts_.has_applied = applied == 2 ? std::nullopt : std::optional(applied == 1);
     const int peers = take(5);
@@ -80,17 +107,17 @@ class StartDecisionTest : public ::testing::Test {
     const auto peers_are = [this](Kind kind) {
       return config_.IsAuto() && facts_.peers && facts_.peers->front().kind == kind;
     };
-    const bool is_new = action == kFindPlace || action == kStartAsListed;
-    const bool forces = action == kForce || action == kApplyForcedLog || action == kBumpRevision;
-    const bool uses_log = forces || action == kRestart;
+    const bool is_new = action == kJoinOrFound || action == kStartAsListed;
+    const bool uses_log = action == kWriteFailover || action == kRestart;
     const bool opens = is_new || uses_log || action == kOpenDatabase;
-    const bool deletes = action == kDropHalfFounded || action == kDropNote;
+    const bool deletes =
+        action == kDropHalfFounded || action == kDropNote || action == kSetAsideUnused;
     const bool had_data = dir_.log == Log::kPresent || dir_.log == Log::kLost ||
                           facts_.has_applied != false || dir_.note == Note::kUnconfirmed ||
                           dir_.note == Note::kLogFails;
     const bool is_half_gone = dir_.note == Note::kDeleting || dir_.note == Note::kSettingAside;
-    const bool is_leftover =
-        dir_.log == Log::kPresent && dir_.IsAlone() && peers_are(Kind::kOtherCluster);
+    const bool is_leftover = dir_.log == Log::kPresent && dir_.HasOneVoter() && !dir_.failover &&
+                             peers_are(Kind::kOtherCluster);
     if ((opens || deletes) && !dir_.is_locked) return "it lacks the lock";
     if (opens && (dir_.layout != Layout::kOurs || is_half_gone)) return "it opens unusable files";
     if (opens && is_leftover) return "it opens leftover data";
@@ -99,17 +126,12 @@ class StartDecisionTest : public ::testing::Test {
     if (is_new && had_data) return "it starts empty in place of data";
     if (action == kStartAsListed && config_.IsAuto()) return "it founds without its peers";
     if (uses_log && (dir_.log == Log::kNone || dir_.log == Log::kLost)) return "it has no WAL";
-    if (forces && !config_.force_new_cluster) return "it forces without the flag";
-    if (forces && !dir_.IsAlone() && !facts_.has_applied_forced_log &&
-        peers_are(Kind::kOwnCluster)) {
-      return "it forces beside a quorum";
-    }
-    if (action == kBumpRevision && !facts_.has_applied_forced_log) return "it bumps too early";
-    if (action == kWait && !is_leftover && !config_.force_new_cluster) return "a restart waits";
+    if (action == kSetAsideUnused && dir_.members.has_writes) return "it sets data aside";
+    if (action == kWait && !is_leftover && !dir_.failover) return "a restart waits";
     const bool repeats = (action == kAskPeers && facts_.peers) ||
                          (action == kOpenDatabase && facts_.has_applied) ||
                          (action == kIgnoreForce && !config_.force_new_cluster);
-    return repeats ? "it repeats a step" : "";
+    return repeats ? "it repeats a step" : BrokenFailover(action);
   }
 
   int peers_ = -1;  // of the last combination
@@ -123,11 +145,12 @@ TEST_F(StartDecisionTest, AllCombinationsKeepTheInvariants) {
   for (int number = 0; SetCombination(number); ++number) {
     ASSERT_EQ(Broken(*seen.insert(Next()).first), "") << "combination " << number;
   }
-  EXPECT_EQ(seen.size(), static_cast<size_t>(kBumpRevision) + 1);
+  EXPECT_EQ(seen.size(), static_cast<size_t>(kRestart) + 1);
 }
 
 TEST_F(StartDecisionTest, OneAddressStopsOnlyDataFromOtherSettings) {
   SetAlone(true);
+  dir_.members.removed_ids = {9};
   SurveyedPeer& peer = Answers(0, Kind::kOtherCluster);
   EXPECT_EQ(Next(), kRestart);
   dir_.members.own_urls = {"http://localhost:2380"};
@@ -138,6 +161,7 @@ TEST_F(StartDecisionTest, OneAddressStopsOnlyDataFromOtherSettings) {
 
 TEST_F(StartDecisionTest, AClusterThatDoesNotListTheMemberDoesNotStopIt) {
   SetAlone(true);
+  dir_.members.removed_ids = {9};
   Answers(0, Kind::kOtherCluster).members.pop_back();
   Answers(1, Kind::kOtherCluster).members.pop_back();
   EXPECT_EQ(Next(), kRestart);
@@ -155,53 +179,33 @@ TEST_F(StartDecisionTest, AnAddedMachineThatRanAloneWaitsEvenWithALearner) {
 
 TEST_F(StartDecisionTest, ARequestToRestoreStopsOnlyDataFromOtherSettings) {
   SetAlone(true);
+  dir_.members.removed_ids = {9};
   config_.backup.restores_if_empty = true;
   EXPECT_EQ(Next(), kRestart);
   dir_.members.own_urls = {"http://localhost:2380"};
   EXPECT_EQ(Next(), kWait);
 }
 
-TEST_F(StartDecisionTest, ForcingWaitsBrieflyForSilentPeers) {
-  config_.force_new_cluster = true;
-  EXPECT_EQ(Next(), kWait);
-  facts_.waited = absl::Seconds(5);
-  EXPECT_EQ(Next(), kForce);
-}
-
-TEST_F(StartDecisionTest, AStandbyFailsOverOnceAndOnlyWithAllItsData) {
-  config_.standby = config_.force_new_cluster = true;
-  facts_.waited = absl::Seconds(5);
-  dir_.members.voters = {2, 3};
-  EXPECT_EQ(Next(), kIgnoreForce);
-  dir_.owner.emplace().peer_urls = dir_.members.own_urls;
-  EXPECT_EQ(Next(), kForce);
-  SetAlone(false);  // others have joined it
-  EXPECT_EQ(Next(), kIgnoreForce);
-  SetAlone(true);  // the failover was interrupted
-  EXPECT_EQ(Next(), kForce);
-  dir_.owner->peer_urls.clear();
-  EXPECT_EQ(Next(), kIgnoreForce);
-}
-
-TEST_F(StartDecisionTest, AFlagThatIsKnownToBeLeftOverNeverForcesAStandby) {
-  config_.force_new_cluster = dir_.has_no_force_mark = true;
-  facts_.waited = absl::Seconds(5);
-  dir_.members.voters = {2, 3};
-  dir_.owner.emplace().peer_urls = dir_.members.own_urls;
-  EXPECT_EQ(Next(), kForce);
-  config_.standby = true;
-  EXPECT_EQ(Next(), kIgnoreForce);
-}
-
-TEST_F(StartDecisionTest, OnlyVotersOrALinearizableReadProveAQuorum) {
-  config_.force_new_cluster = true;
+TEST_F(StartDecisionTest, AClusterOfOneWithDataGrowsOnlyBesideEmptyPeers) {
+  SetAlone(true);
   Answers(0, Kind::kWithoutLog);
-  SurveyedPeer& peer = Answers(1, Kind::kOwnCluster);
-  EXPECT_EQ(Next(), kIgnoreForce);
-  peer.member_id = 9;
-  EXPECT_EQ(Next(), kForce);
-  peer.has_quorum = true;
-  EXPECT_EQ(Next(), kIgnoreForce);
+  EXPECT_EQ(Next(), kRestart);
+  SurveyedPeer& peer = Answers(1, Kind::kOtherCluster);
+  peer.members.pop_back();
+  EXPECT_EQ(Next(), kWait);
+  peer.members.clear();
+  peer.activity = membership::Activity::kWaitsWithData;
+  EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(StartDecisionTest, AClusterOfOneFromOtherSettingsWaitsOrStepsAside) {
+  SetAlone(true);
+  dir_.members.own_urls = {"http://localhost:2380"};
+  EXPECT_EQ(Next(), kWait);
+  dir_.members.has_writes = false;
+  EXPECT_EQ(Next(), kSetAsideUnused);
+  config_.initial_cluster.resize(1);
+  EXPECT_EQ(Next(), kRestart);
 }
 
 }  // namespace

@@ -8,6 +8,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "server/apply/auth_requests.h"
+#include "server/member/requests/users.h"
 #include "tests/server/member/member_fixture.h"
 
 namespace etcdd::server {
@@ -74,21 +76,59 @@ TEST_F(IndexGuardTest, AFullMemberStopsAllOthersFromWriting) {
   EXPECT_EQ(member_.Get("key1"), "v");
 }
 
-TEST_F(IndexGuardTest, LeasesTakeTheSameMemory) {
+TEST_F(IndexGuardTest, LeasesAreRefusedBeforeKeys) {
+  member_.options.memory.index_bytes_max = 160'000;
   ASSERT_TRUE(member_.Start().ok());
   int leases = 0;
-  while (leases < 10'000 && member_.LeaseGrant(leases + 1, 60).ok()) {
+  while (leases < 10'000 && member_.LeaseGrant(leases + 1, 600).ok()) {
     member_.clock.AdvanceBy(kHousekeepingInterval);
     ++leases;
   }
-  EXPECT_GT(leases, 10);
+  EXPECT_NEAR(leases, 564, 3) << "90 % of the memory for keys, as in 1.1.0";
   const absl::Status refused = member_.LeaseGrant(10'001, 60).status;
   EXPECT_EQ(refused.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_EQ(refused.message(),
             "etcdserver: no memory for new leases and watches on this member; its log has the "
-            "numbers");
-  const absl::Status put = member_.Put("key", "v").status;
-  EXPECT_TRUE(absl::StrContains(put.message(), absl::StrCat(leases, " leases"))) << put;
+            "numbers; leases take the most: revoke unused ones (`etcdctl lease list`), or give the "
+            "member more memory");
+  EXPECT_TRUE(member_.Put("attached", "v", /*lease=*/1).ok());
+  EXPECT_GT(Fill(), 10);
+  EXPECT_TRUE(absl::StrContains(refused_.message(), absl::StrCat(leases, " leases"))) << refused_;
+  EXPECT_TRUE(absl::StrContains(refused_.message(), "leases take the most")) << refused_;
+  EXPECT_TRUE(member_.server->alarms().List(apply::kAlarmNone).empty());
+
+  for (int id = 1; id <= leases / 2; ++id) ASSERT_TRUE(member_.LeaseRevoke(id).ok());
+  member_.clock.AdvanceBy(kHousekeepingInterval);
+  EXPECT_TRUE(member_.LeaseGrant(10'001, 60).ok());
+}
+
+TEST_F(IndexGuardTest, RolesAreRefusedBeforeKeysAndCanBeDeleted) {
+  member_.options.memory.pool_bytes = 80'000;
+  member_.options.memory.newcomer_bytes = 8000;
+  ASSERT_TRUE(member_.Start().ok());
+  using Kind = apply::AuthRequestKind;
+  const auto change = [this](Kind kind, int role) {
+    etcdserverpb::AuthRoleAddRequest request;  // a delete has the same field
+    request.set_name(absl::StrCat(std::string(1000, 'r'), role));
+    absl::Status result = absl::UnknownError("not answered");
+    member_.server->users().Change(
+        kind, request.SerializeAsString(), auth::kNobody,
+        [&result](const absl::Status& status, const base::Reply&) { result = status; });
+    member_.clock.AdvanceBy(kHousekeepingInterval);
+    return result;
+  };
+  int roles = 0;
+  while (roles < 100 && change(Kind::kRoleAdd, roles).ok()) ++roles;
+  EXPECT_GT(roles, 25);
+  const absl::Status refused = change(Kind::kRoleAdd, roles);
+  EXPECT_TRUE(absl::StrContains(refused.message(), "no memory for new users")) << refused;
+  EXPECT_GT(Fill(), 10);
+  EXPECT_TRUE(absl::StrContains(refused_.message(), "delete unused users and roles")) << refused_;
+  EXPECT_TRUE(member_.server->alarms().List(apply::kAlarmNone).empty());
+
+  for (int role = 0; role < 10; ++role) ASSERT_TRUE(change(Kind::kRoleDelete, role).ok());
+  EXPECT_TRUE(change(Kind::kRoleAdd, 0).ok());
+  EXPECT_TRUE(member_.Put("new", "v").ok());
 }
 
 TEST_F(IndexGuardTest, ALimitThatChangesCountsAtOnce) {

@@ -13,15 +13,15 @@ class LeaderPriorityTest : public PartTest {
 
   LeaderPriorityTest() {
     for (uint64_t id = kSelf; id <= 3; ++id) {
-      v1::MemberOverview& member = *overview_.add_members();
-      member.set_id(id);
-      member.set_is_reachable(true);
+      MemberFacts& member = facts_.members.emplace_back();
+      member.id = id;
+      member.is_reachable = true;
     }
-    VitalsOf(1).set_leader_priority(5);
+    FactsOf(1).leader_priority = 5;
     Elect(2);
     priority_.OnTick();
   }
-  v1::Vitals& VitalsOf(int id) { return *overview_.mutable_members(id - 1)->mutable_vitals(); }
+  MemberFacts& FactsOf(uint64_t id) { return facts_.members[id - 1]; }
   void Elect(uint64_t leader) {
     ++core_.term;
     priority_.OnLeader(leader);
@@ -36,9 +36,9 @@ class LeaderPriorityTest : public PartTest {
     return seconds;
   }
 
-  v1::OverviewResponse overview_;
+  ClusterFacts facts_;
   bool can_lead_ = true;
-  LeaderPriority priority_{{&clock_, &core_, &overview_, [this] { return can_lead_; }},
+  LeaderPriority priority_{{&clock_, &core_, &facts_, [this] { return can_lead_; }},
                            {kSelf, 5, absl::Seconds(1)}};
 };
 
@@ -51,7 +51,7 @@ TEST_F(LeaderPriorityTest, TheWaitDoublesUntilALeaderHasLasted) {
 }
 
 TEST_F(LeaderPriorityTest, ARestartDoesNotShortenTheWait) {
-  VitalsOf(2).set_priority_transfers(4);
+  FactsOf(2).priority_transfers = 4;
   EXPECT_EQ(SecondsUntilItAsks(), 80);
 }
 
@@ -79,13 +79,13 @@ TEST_F(LeaderPriorityTest, AnElectionEndsAKeptTransfer) {
 }
 
 TEST_F(LeaderPriorityTest, ItYieldsToAnEqualLeaderAndToAFitRival) {
-  VitalsOf(2).set_leader_priority(5);
+  FactsOf(2).leader_priority = 5;
   EXPECT_EQ(SecondsUntilItAsks(), kNever);
-  VitalsOf(2).set_leader_priority(4);
-  VitalsOf(3).set_leader_priority(6);
-  VitalsOf(3).set_is_fit_to_lead(true);
+  FactsOf(2).leader_priority = 4;
+  FactsOf(3).leader_priority = 6;
+  FactsOf(3).is_fit_to_lead = true;
   EXPECT_EQ(SecondsUntilItAsks(), kNever);
-  VitalsOf(3).set_is_fit_to_lead(false);
+  FactsOf(3).is_fit_to_lead = false;
   EXPECT_EQ(SecondsUntilItAsks(), 1);
 }
 
@@ -96,20 +96,22 @@ TEST_F(LeaderPriorityTest, ItMustBeHealthyAndCaughtUp) {
   can_lead_ = false;
   EXPECT_EQ(SecondsUntilItAsks(), kNever);
   can_lead_ = true;
-  v1::Condition& slow = *overview_.add_conditions();
-  slow.set_name("disk_slow");
-  slow.set_member_id(kSelf);
-  EXPECT_EQ(SecondsUntilItAsks(), kNever);
-  slow.set_member_id(3);
+  for (const auto fault : {&MemberFacts::has_corruption_alarm, &MemberFacts::certificate_is_expired,
+                           &MemberFacts::disk_is_stalled, &MemberFacts::disk_is_slow,
+                           &MemberFacts::key_memory_is_full, &MemberFacts::is_behind}) {
+    FactsOf(1).*fault = true;
+    EXPECT_EQ(SecondsUntilItAsks(), kNever);
+    FactsOf(1).*fault = false;
+    FactsOf(3).*fault = true;
+  }
   EXPECT_EQ(SecondsUntilItAsks(), 10);
 }
 
 TEST_F(LeaderPriorityTest, ItMustReachTheVotersThatTheLeaderReaches) {
-  overview_.mutable_members(2)->set_is_reachable(false);
-  v1::Link& link = *VitalsOf(2).add_links();
-  link.set_member_id(3);
+  FactsOf(3).is_reachable = false;
+  FactsOf(2).reaches = {3};
   EXPECT_EQ(SecondsUntilItAsks(), kNever);
-  link.set_error("down");
+  FactsOf(2).reaches.clear();
   EXPECT_EQ(SecondsUntilItAsks(), 10);
 }
 

@@ -96,11 +96,25 @@ TEST_F(LeadershipTest, AVoterThatLagsIsNoSuccessor) {
 }
 
 TEST_F(LeadershipTest, AStopWaitsForNobodyWhoIsOutOfReach) {
+  leadership_.OnHeartbeatAnswer(2);
   transport_.active_since = std::nullopt;
   bool done = false;
   leadership_.HandOver([&done] { done = true; });
   EXPECT_TRUE(done);
   EXPECT_THAT(core_.transfers, IsEmpty());
+}
+
+TEST_F(LeadershipTest, ALeaderThatCannotDialTransfersToAVoterThatAnswersHeartbeats) {
+  transport_.active_since = std::nullopt;
+  leadership_.OnHeartbeatAnswer(2);
+  Advance(kElection);
+  leadership_.OnHeartbeatAnswer(3);
+  leadership_.HandOver([] {});
+  leadership_.Move(2, Record());
+  EXPECT_THAT(core_.transfers, ElementsAre(3));
+  leadership_.OnHeartbeatAnswer(2);
+  leadership_.OnTick();
+  EXPECT_THAT(core_.transfers, ElementsAre(3, 2));
 }
 
 // Its service has ended, and raft goes on for the next leader's sake.

@@ -477,5 +477,15 @@ TEST_F(LeasesTest, ALeaderThatKnowsLaterRolesDoesNothingForACallerJudgedByEarlie
   EXPECT_EQ(*ParseKeepAlivesRequest(core_.asked_of_leader.at(0).body).at(0).caller, odd);
 }
 
+TEST_F(LeasesTest, AnOnlyVoterAwaitsARevocationThatItsStandbyMayHaveAnswered) {
+  Append(RequestKind::kLeaseRevoke, ++progress_.committed);
+  core_.read_status = base::ApiError(ErrorId::kTimeout);  // apply does not catch up
+  Renew(kLease);
+  EXPECT_EQ(ttl_, kTtlSeconds);
+  AddMember(4, /*is_learner=*/true);
+  Renew(kLease);
+  EXPECT_NE(ttl_, kTtlSeconds);
+}
+
 }  // namespace
 }  // namespace etcdd::server

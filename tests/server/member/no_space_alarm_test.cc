@@ -21,7 +21,6 @@ class NoSpaceAlarmTest : public ::testing::Test {
 
   void SetUp() override {
     member_.options.quota_bytes = kQuotaBytes;
-    member_.disk_free_bytes = [this] { return disk_free_bytes_; };
     ASSERT_TRUE(member_.Start().ok());
     id_ = member_.server->identity().member_id;
   }
@@ -68,7 +67,6 @@ class NoSpaceAlarmTest : public ::testing::Test {
   }
 
   MemberFixture member_;
-  uint64_t disk_free_bytes_ = UINT64_MAX;
   uint64_t id_ = 0;
   int keys_ = 0;
 };
@@ -101,15 +99,6 @@ TEST_F(NoSpaceAlarmTest, ARequestThatNeverFitsDoesNotMakeItFlap) {
     EXPECT_TRUE(StaysFor(kRefusalRemembered / 2));
   }
   EXPECT_FALSE(StaysFor(kRefusalRemembered));
-}
-
-TEST_F(NoSpaceAlarmTest, StaysWhileTheDiskIsFull) {
-  Fill();
-  disk_free_bytes_ = 1000;
-  Free(keys_);
-  EXPECT_TRUE(StaysFor());
-  disk_free_bytes_ = kQuotaBytes;
-  EXPECT_FALSE(StaysFor());
 }
 
 TEST_F(NoSpaceAlarmTest, EndsWhenKeysHaveMemoryAgain) {

@@ -73,6 +73,23 @@ TEST_F(VersionsTest, ItKnowsWhetherTheFirstReleaseMayBeThere) {
   EXPECT_FALSE(versions_.MayBeBesideFirstRelease());
 }
 
+TEST_F(VersionsTest, TheBootstrapIdShowsThatASilentMemberIsNotOfTheFirstRelease) {
+  const Versions with_auto({&strand_, &cluster_, &network_, &core_, nullptr, nullptr, true},
+                           std::nullopt);
+  EXPECT_TRUE(with_auto.MayBeBesideFirstRelease()) << "the upgrade has not ended";
+  membership::PeerIdentity own;
+  own.bootstrap.state = membership::BootstrapId::State::kKnown;
+  peers_.Identify(own);
+  EXPECT_FALSE(with_auto.MayBeBesideFirstRelease());
+  EXPECT_TRUE(versions_.MayBeBesideFirstRelease()) << "the cluster has had an older program";
+  own.bootstrap.first_revision = 1;
+  peers_.Identify(own);
+  EXPECT_FALSE(versions_.MayBeBesideFirstRelease());
+  Answer(Says("3.7.1"), Says("3.7.1"));
+  Decide();
+  EXPECT_TRUE(versions_.MayBeBesideFirstRelease()) << "an answer counts more than the record";
+}
+
 TEST_F(VersionsTest, OnlyALeaderAsksEveryFourSeconds) {
   core_.leads = false;
   versions_.Start();

@@ -34,6 +34,21 @@ TEST_F(PeerIdentityTest, TheHeaderHasAFixedFormThatLaterReleasesMayExtend) {
   }
 }
 
+TEST_F(PeerIdentityTest, AnEmptyMemberTellsItsConsentAndAnUnknownOneAllowsNothing) {
+  const PeerIdentity seeker{.activity = Activity::kSeeksCluster,
+                            .empty = {0xd1, 0xf00, Consent::kWithoutIt}};
+  const std::string text = "0 0 0 0 0 0 0 0 0 1 0 0 d1 f00 ";
+  EXPECT_EQ(EncodePeerIdentity(seeker), text + "3");
+  EXPECT_EQ(ParsePeerIdentity(text + "3"), seeker);
+  EXPECT_EQ(ParsePeerIdentity(text + "102").value().empty.consent, Consent::kNothing);
+}
+
+TEST_F(PeerIdentityTest, PeersOfTwoHistoriesHaveNoCommonId) {
+  EXPECT_EQ(CommonBootstrapId({a_.bootstrap, {}, b_.bootstrap}), a_.bootstrap);
+  ++b_.bootstrap.value;
+  EXPECT_EQ(CommonBootstrapId({a_.bootstrap, b_.bootstrap}).state, IdState::kMissing);
+}
+
 TEST_F(PeerIdentityTest, AnotherMemberMayOnlyTellOfARemoval) {
   EXPECT_TRUE(Accepted());
   b_.member_id = 0xc;

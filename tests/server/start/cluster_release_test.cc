@@ -10,6 +10,7 @@
 #include "gtest/gtest.h"
 #include "server/config/data_dir.h"
 #include "tests/mvcc/mem_backend.h"
+#include "tests/server/start/scripted_peers.h"
 #include "tests/support/fault_file_system.h"
 
 namespace etcdd::server {
@@ -38,14 +39,15 @@ class ClusterReleaseTest : public ::testing::Test {
   }
   // The release, "own", or the error's text.
   std::string Restart(bool other_is_up) {
-    const auto release = ReleaseToFollow(
-        fs_, config_, cluster_, true,
-        [&](auto urls, auto, auto) -> absl::StatusOr<PeerReply> {
-          if (waiting_.contains(urls[0])) return PeerReply{503, std::string(kWaitsForRelease), ""};
-          if (!other_is_up) return absl::UnavailableError("connection refused");
-          return PeerReply{200, R"({"etcdserver":"3.5.16","etcdcluster":"3.5.0"})", ""};
-        },
-        [] { return false; });
+    ScriptedPeers peers([&](auto urls, auto) -> PeerAnswer {
+      if (waiting_.contains(urls[0])) {
+        return PeerReply{503, "", "", {.activity = membership::Activity::kWaitsForRelease}};
+      }
+      if (!other_is_up) return absl::UnavailableError("connection refused");
+      return PeerReply{200, R"({"etcdserver":"3.5.16","etcdcluster":"3.5.0"})", ""};
+    });
+    const auto release =
+        ReleaseToFollow(fs_, config_, cluster_, true, InAnyCluster(peers), [] { return false; });
     if (!release.ok()) return std::string(release.status().message());
     return release->has_value() ? membership::ReleaseText(**release) : "own";
   }
@@ -116,11 +118,12 @@ TEST_F(ClusterReleaseTest, TheOnlyVoterWaitsForNoLearner) {
 TEST_F(ClusterReleaseTest, TheOthersKnowBetterWhetherThereIsADowngrade) {
   cluster_.SetVersion("3.7.0", *batch_);
   const auto may_take_over = [this](const char* said, bool restored = false) {
-    const auto ask = [said](auto, const PeerRequest& request, auto) -> absl::StatusOr<PeerReply> {
+    ScriptedPeers peers([said](auto, const PeerRequest& request) -> PeerAnswer {
       if (said == nullptr) return absl::UnavailableError("connection refused");
       return PeerReply{200, request.path == "/version" ? R"({"etcdserver":"3.7.4"})" : said, ""};
-    };
-    return ReleaseToTakeOver(config_, cluster_, restored, ask, [] { return false; }).ok();
+    });
+    return ReleaseToTakeOver(config_, cluster_, restored, InAnyCluster(peers), [] { return false; })
+        .ok();
   };
   EXPECT_TRUE(may_take_over(nullptr));
   EXPECT_FALSE(may_take_over("true"));
@@ -132,11 +135,12 @@ TEST_F(ClusterReleaseTest, TheOthersKnowBetterWhetherThereIsADowngrade) {
 
 TEST_F(ClusterReleaseTest, Etcd37StaysNamed) {
   cluster_.SetVersion("3.7.0", *batch_);
-  const auto nobody = [](auto, auto, auto) -> absl::StatusOr<PeerReply> {
-    return absl::UnavailableError("connection refused");
-  };
+  ScriptedPeers nobody(
+      [](auto, auto) -> PeerAnswer { return absl::UnavailableError("connection refused"); });
   const auto taken_over = [&](bool restored) {
-    return ReleaseToTakeOver(config_, cluster_, restored, nobody, [] { return false; }).value();
+    return ReleaseToTakeOver(config_, cluster_, restored, InAnyCluster(nobody),
+                             [] { return false; })
+        .value();
   };
   EXPECT_EQ(taken_over(/*restored=*/true), std::nullopt);
   ASSERT_EQ(taken_over(/*restored=*/false), membership::NewestRelease(membership::kOwnLevel));

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "server/base/log.h"
+#include "tests/server/start/scripted_peers.h"
 
 namespace etcdd::server {
 namespace {
@@ -48,13 +49,14 @@ class JoinTest : public ::testing::Test {
     }
   }
   absl::StatusOr<JoinedCluster> Join() {
-    return JoinCluster(
-        config_, [this](auto urls, auto request, auto) { return Ask(urls, request); },
-        [](const auto& a, const auto& b) { return a == b; });
+    return JoinCluster(config_, InAnyCluster(peers_),
+                       [](const auto& a, const auto& b) { return a == b; });
   }
-  absl::Status NotBootstrapped() {
-    return CheckNotBootstrapped(
-        config_, [this](auto urls, auto request, auto) { return Ask(urls, request); });
+  absl::Status NotBootstrapped() { return CheckNotBootstrapped(config_, InAnyCluster(peers_)); }
+  void TellHistory(const std::string& url, uint64_t id) {
+    for (const char* path : {"/members", "/version"}) {
+      answers_[url + path].sender.bootstrap = {membership::BootstrapId::State::kKnown, id};
+    }
   }
   // Refused, and told what to do about it with this member's own names.
   static void ExpectAdvice(const absl::Status& status, uint64_t member) {
@@ -79,6 +81,7 @@ class JoinTest : public ::testing::Test {
   Config config_;
   std::map<std::string, PeerReply> answers_;
   std::map<std::string, int> asked_;  // by path
+  ScriptedPeers peers_{[this](auto urls, auto request) { return this->Ask(urls, request); }};
 };
 
 TEST_F(JoinTest, TakesOverTheIdsOfTheCluster) {
@@ -88,6 +91,49 @@ TEST_F(JoinTest, TakesOverTheIdsOfTheCluster) {
   EXPECT_EQ(joined->cluster_id, 0xbeefu);
   EXPECT_EQ(joined->member_id, 13u);
   EXPECT_EQ(joined->members.size(), 3u);
+}
+
+TEST_F(JoinTest, TakesTheHistoryOfThePeerThatListsItOrElseOfAnotherMember) {
+  ServeCluster();
+  EXPECT_EQ(Join().value().bootstrap_id.state, membership::BootstrapId::State::kMissing);
+  TellHistory("http://h:2", 8);
+  EXPECT_EQ(Join().value().bootstrap_id.value, 8u);
+  TellHistory("http://h:1", 7);
+  EXPECT_EQ(Join().value().bootstrap_id.value, 7u);
+}
+
+TEST_F(JoinTest, TheRefusalOfAnotherHistoryDoesNotCount) {
+  ServeCluster();
+  Serve("http://h:1", "/members", absl::StrCat("[", MemberJson(11, 1), "]"));
+  TellHistory("http://h:1", 7);
+  TellHistory("http://h:2", 8);
+  EXPECT_EQ(Join().value().bootstrap_id.value, 8u);
+}
+
+TEST_F(JoinTest, ASilentMemberCostsOneShortQuestion) {
+  ServeCluster();
+  peers_.Silence("http://h:1");
+  EXPECT_TRUE(Join().ok());
+  EXPECT_EQ(peers_.waited(), config_.timeouts().QuestionAtStart());
+}
+
+TEST_F(JoinTest, TheSecondVoterDoesNotWaitLongForASilentLearner) {
+  ServeCluster();
+  Serve("http://h:2", "/members",
+        absl::StrCat("[", MemberJson(11, 1, true), ",", MemberJson(12, 2), ",", MemberJson(13, 3),
+                     "]"));
+  peers_.Silence("http://h:1");
+  EXPECT_TRUE(Join().ok());
+  EXPECT_EQ(peers_.waited(), config_.timeouts().QuestionAtStart());
+}
+
+TEST_F(JoinTest, SilentMembersShareOneTimeoutAtAStart) {
+  peers_.Silence("http://h:1");
+  peers_.Silence("http://h:2");
+  EXPECT_TRUE(NotBootstrapped().ok());
+  EXPECT_TRUE(CheckFormerClusterStopped(config_, 13, InAnyCluster(peers_)).ok());
+  EXPECT_TRUE(FindRunningRelease(OtherMembers(config_), Timeouts(), InAnyCluster(peers_)).ok());
+  EXPECT_EQ(peers_.waited(), 3 * config_.timeouts().QuestionAtStart());
 }
 
 TEST_F(JoinTest, AsksTheNextPeerWhenOneIsDown) {
@@ -241,8 +287,7 @@ TEST_F(JoinTest, NobodyGoesOnWithEtcdsDataWhileOthersRunEtcd) {
     std::vector<membership::Member> others(2);
     others[0].peer_urls = {"http://h:1"};
     others[1].peer_urls = {"http://h:2"};
-    return FindRunningRelease(others, Timeouts(),
-                              [this](auto urls, auto request, auto) { return Ask(urls, request); });
+    return FindRunningRelease(others, Timeouts(), InAnyCluster(peers_));
   };
   EXPECT_EQ(check().value(), std::nullopt) << "all are stopped";
   ServeCluster("3.4.0");

@@ -20,6 +20,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
+using ::testing::Pair;
 using ::testing::UnorderedElementsAre;
 
 // What a member says to GET /members/hashkv.
@@ -27,6 +28,7 @@ struct Says {
   int64_t revision = 100;  // of its store
   uint32_t hash = 7;
   int64_t compact_revision = -1;
+  bool is_standby = false;
 };
 
 membership::Member Other(uint64_t id, const char* url) {
@@ -51,7 +53,8 @@ class FakePeers final : public PeerClient {
       reply.status = 200;
       reply.body =
           absl::StrCat("{\"header\":{\"revision\":", says.revision, "},\"hash\":", says.hash,
-                       ",\"compact_revision\":", says.compact_revision, ",\"hash_revision\":100}");
+                       ",\"compact_revision\":", says.compact_revision, ",\"hash_revision\":100",
+                       says.is_standby ? ",\"etcdd-standby\":true}" : "}");
     } else {
       reply.status = 400;
       reply.body = "mvcc: required revision is a future revision\n";
@@ -89,8 +92,13 @@ class CorruptionCheckerTest : public ::testing::Test {
     parts.compact_revision = [this] { return compact_revision_; };
     parts.linearizable_read = [this](absl::AnyInvocable<void(absl::Status)> done) { done(read_); };
     parts.raise_alarm = [this](uint64_t id) { alarms_.push_back(id); };
+    parts.is_standby = [this](uint64_t id) { return id == known_standby_; };
+    parts.on_standby_compared = [this](int64_t revision, bool differs) {
+      compared_.emplace_back(revision, differs);
+    };
     checker_ = std::make_unique<CorruptionChecker>(std::move(parts), options);
   }
+  void AddLearner() { others_.emplace_back(Other(4, "http://d")).is_learner = true; }
   // The outcome of the check at the start.
   absl::Status AtStart() {
     Make();
@@ -123,6 +131,8 @@ class CorruptionCheckerTest : public ::testing::Test {
   int64_t compact_revision_ = -1;
   std::vector<mvcc::HashKvResult> compactions_;
   absl::Status read_;
+  uint64_t known_standby_ = 0;
+  std::vector<std::pair<int64_t, bool>> compared_;
   bool leads_ = true;
   std::vector<uint64_t> alarms_;
   std::unique_ptr<CorruptionChecker> checker_;
@@ -282,6 +292,61 @@ TEST_F(CorruptionCheckerTest, WithoutAMajorityNobodyIsNamed) {
   EXPECT_THAT(alarms_, IsEmpty());  // c may decide it
   clock_.AdvanceBy(absl::Minutes(1));
   EXPECT_THAT(alarms_, ElementsAre(0));
+}
+
+TEST_F(CorruptionCheckerTest, AStartAsksNoLearner) {
+  AddLearner();
+  peers_.answers = {{"http://b", {}}, {"http://d", {.hash = 8}}};
+  EXPECT_TRUE(AtStart().ok());
+  EXPECT_EQ(peers_.requests.size(), 2u);
+}
+
+TEST_F(CorruptionCheckerTest, ALearnerCausesAnAlarmUnlessItIsAStandby) {
+  AddLearner();
+  peers_.answers = {{"http://d", {.hash = 8, .is_standby = true}}};
+  RunPeriodic();
+  peers_.answers["http://d"].is_standby = false;
+  known_standby_ = 4;
+  clock_.AdvanceBy(absl::Minutes(5));
+  EXPECT_THAT(alarms_, IsEmpty());
+  known_standby_ = 0;
+  clock_.AdvanceBy(absl::Minutes(5));
+  EXPECT_THAT(alarms_, ElementsAre(4));
+}
+
+TEST_F(CorruptionCheckerTest, AStandbyCountsTowardsNoMajority) {
+  AddLearner();
+  compactions_ = {{7, 20, 50}};
+  peers_.answers = {{"http://b", {.compact_revision = 20}},
+                    {"http://c", {.hash = 8, .compact_revision = 20}},
+                    {"http://d", {.hash = 8, .compact_revision = 20, .is_standby = true}}};
+  StartCompactHashes();
+  peers_.answers.erase("http://d");
+  clock_.AdvanceBy(absl::Minutes(1));
+  EXPECT_THAT(alarms_, ElementsAre(3, 3));
+}
+
+TEST_F(CorruptionCheckerTest, AStandbyBelievesOnlyAMajorityOfTheVoters) {
+  leads_ = false;
+  known_standby_ = 1;
+  peers_.answers = {{"http://b", {.hash = 8}}, {"http://c", {}}};
+  RunPeriodic();
+  EXPECT_THAT(compared_, IsEmpty());
+  peers_.answers["http://c"].hash = 8;
+  clock_.AdvanceBy(absl::Minutes(5));
+  second_hash_ = 8;
+  clock_.AdvanceBy(absl::Minutes(5));
+  EXPECT_THAT(compared_, ElementsAre(Pair(100, true), Pair(100, false)));
+  EXPECT_THAT(alarms_, IsEmpty());
+}
+
+TEST_F(CorruptionCheckerTest, AStandbyComparesItsLastCompaction) {
+  leads_ = false;
+  known_standby_ = 1;
+  compactions_ = {{8, 20, 50}};
+  peers_.answers = {{"http://b", {.compact_revision = 20}}, {"http://c", {.compact_revision = 20}}};
+  StartCompactHashes();
+  EXPECT_THAT(compared_, ElementsAre(Pair(50, true)));
 }
 
 }  // namespace

@@ -105,6 +105,38 @@ TEST_F(NextStepTest, TheDefaultTokenNeedsTwoMatchingMembersOrTheOnlyVoter) {
   EXPECT_EQ(Next(), Action::kAsk);
 }
 
+TEST_F(NextStepTest, WithTheDefaultTokenNeitherASecretNorARepairLeadsToAStranger) {
+  config_.initial_cluster_token = server::Config().initial_cluster_token;
+  config_.initial_cluster = *server::ParseInitialCluster("b=http://b:2380,c=http://c:2380");
+  config_.join_secret = "the secret of two clusters";
+  view_.self.former_id = 9;
+  view_.self.former_cluster_id = 0xbb;
+  RunsIn(0, 0xaa, {{2, "b", {"http://b:2380"}, {}, true}, {4, "d", {"http://d:2380"}, {}}});
+  EXPECT_THAT(Reason(), HasSubstr("does not name its members"));
+  view_.self.former_cluster_id = 0xaa;
+  EXPECT_EQ(Next(), Action::kAsk);
+}
+
+TEST_F(NextStepTest, ItRestoresNothingBesideAFailoverEvenOfAnUnlistedPeer) {
+  config_.backup.restores_if_empty = true;
+  view_.archive = absl::AlreadyExistsError("a backup");
+  Peer& unlisted = view_.peers.emplace_back();
+  EXPECT_EQ(Next(), Action::kRestore);
+  for (const auto activity :
+       {membership::Activity::kPlansFailover, membership::Activity::kClaimsFailover}) {
+    unlisted.identity.activity = activity;
+    EXPECT_THAT(Reason(), HasSubstr("is failing over"));
+    EXPECT_EQ(NextStep(config_, view_).consent, Consent::kNothing);
+  }
+}
+
+TEST_F(NextStepTest, AFirstInstallWithTheFlagToRestoreIsToldHowToProceed) {
+  config_.backup.restores_if_empty = true;
+  EXPECT_THAT(Reason(), HasSubstr("On a first install"));
+  view_.archive = absl::UnavailableError("no such directory");
+  EXPECT_THAT(Reason(), HasSubstr("On a first install"));
+}
+
 TEST_F(NextStepTest, AMemberWithOldFilesFoundsNothing) {
   view_.self.files = OldFiles::kRemoved;
   EXPECT_THAT(Reason(), HasSubstr("no member of its cluster answers"));

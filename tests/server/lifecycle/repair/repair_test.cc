@@ -11,10 +11,10 @@
 #include "server/base/disk/error_number.h"
 #include "server/base/random.h"
 #include "server/consensus/raft_loop.h"
-#include "server/lifecycle/repair/damage_note.h"
+#include "server/datadir/damage_note.h"
+#include "server/datadir/member_log.h"
+#include "server/datadir/owner.h"
 #include "server/lifecycle/repair/damage_watch.h"
-#include "server/lifecycle/repair/member_log.h"
-#include "server/lifecycle/repair/owner.h"
 #include "server/membership/member.h"
 #include "server/start/damage.h"
 #include "snap/membership_json.h"
@@ -58,13 +58,13 @@ class RepairTest : public ::testing::Test {
 };
 
 TEST_F(RepairTest, TheNoteSurvivesACrash) {
-  ASSERT_FALSE(ReadNote(fs_, dir_)->has_value());
-  Damage damage;
+  ASSERT_FALSE(server::ReadDamageNote(fs_, dir_)->has_value());
+  server::Damage damage;
   damage.found = "000012.sst: \"block\" checksum mismatch \xff";
   damage.others = {{"http://a:1", "http://a:2"}, {"http://b:1"}};
-  ASSERT_TRUE(WriteNote(fs_, dir_, damage).ok());
+  ASSERT_TRUE(server::WriteDamageNote(fs_, dir_, damage).ok());
   fs_.Crash();
-  auto read = *ReadNote(fs_, dir_);
+  auto read = *server::ReadDamageNote(fs_, dir_);
   ASSERT_TRUE(read.has_value());
   EXPECT_EQ(read->part, DamagedPart::kStorage);
   EXPECT_EQ(read->others, damage.others);
@@ -76,9 +76,9 @@ TEST_F(RepairTest, TheNoteSurvivesACrash) {
   damage.stays_learner = false;
   damage.new_id = 0xabc;
   damage.cleared = true;
-  ASSERT_TRUE(WriteNote(fs_, dir_, damage).ok());
+  ASSERT_TRUE(server::WriteDamageNote(fs_, dir_, damage).ok());
   fs_.Crash();
-  read = *ReadNote(fs_, dir_);
+  read = *server::ReadDamageNote(fs_, dir_);
   EXPECT_EQ(read->part, DamagedPart::kLog);
   EXPECT_EQ(read->member_id, 3u);
   EXPECT_EQ(read->cluster_id, 4u);
@@ -86,18 +86,18 @@ TEST_F(RepairTest, TheNoteSurvivesACrash) {
   EXPECT_EQ(read->stays_learner, false);
   EXPECT_EQ(read->new_id, 0xabcu);
   EXPECT_TRUE(read->cleared);
-  ASSERT_TRUE(RemoveNote(fs_, dir_).ok());
+  ASSERT_TRUE(server::RemoveDamageNote(fs_, dir_).ok());
   fs_.Crash();
-  EXPECT_FALSE(ReadNote(fs_, dir_)->has_value());
+  EXPECT_FALSE(server::ReadDamageNote(fs_, dir_)->has_value());
 }
 
 TEST_F(RepairTest, ANoteOfTheFormerReleaseIsUnderstood) {
-  ASSERT_TRUE(
-      WriteDurably(fs_, NotePath(dir_), R"({"part":"log","found":"x","others":[["http://a:1"]],
+  ASSERT_TRUE(WriteDurably(fs_, server::DamageNotePath(dir_),
+                           R"({"part":"log","found":"x","others":[["http://a:1"]],
       "former-member-id":"3","own-peer-urls":["http://b:1"],"asked-to-join":true,
       "new-member-id":"abc"})")
-          .ok());
-  const Damage note = ReadNote(fs_, dir_).value().value_or(Damage());
+                  .ok());
+  const server::Damage note = server::ReadDamageNote(fs_, dir_).value().value_or(server::Damage());
   EXPECT_EQ(note.member_id, 3u);
   EXPECT_EQ(note.stays_learner, false);
   EXPECT_EQ(note.new_id, 0xabcu);
@@ -106,10 +106,10 @@ TEST_F(RepairTest, ANoteOfTheFormerReleaseIsUnderstood) {
 // Taken for the storage's, it could bring a member back that has forgotten its votes.
 TEST_F(RepairTest, ANoteThatCannotBeReadIsAboutTheLog) {
   for (const char* const text : {"", "{", "[]", "{\"part\":7}", "{\"others\":[1,[2],\"x\"]}"}) {
-    auto file = fs_.Open(NotePath(dir_), base::OpenMode::kTruncate);
+    auto file = fs_.Open(server::DamageNotePath(dir_), base::OpenMode::kTruncate);
     ASSERT_TRUE(file.ok());
     ASSERT_TRUE((*file)->WriteAt(0, std::string_view(text)).ok());
-    const auto note = ReadNote(fs_, dir_);
+    const auto note = server::ReadDamageNote(fs_, dir_);
     ASSERT_TRUE(note.ok() && note->has_value()) << text;
     EXPECT_EQ((*note)->part, DamagedPart::kLog) << text;
     EXPECT_FALSE((*note)->cleared);
@@ -190,7 +190,7 @@ class MemberLogTest : public RepairTest {
 
 TEST_F(MemberLogTest, EntriesBehindTheStateStay) {
   MakeLog(20);
-  ASSERT_TRUE(ContinueLogBehind(fs_, clock_, dir_, StateAt(15, 2)).ok());
+  ASSERT_TRUE(server::ContinueLogBehind(fs_, clock_, dir_, StateAt(15, 2)).ok());
   const wal::Summary log = Read();
   EXPECT_EQ(log.snapshot.index, 15u);
   EXPECT_EQ(log.last_index, 20u) << "they were acknowledged";
@@ -199,7 +199,7 @@ TEST_F(MemberLogTest, EntriesBehindTheStateStay) {
 
 TEST_F(MemberLogTest, AStateBeforeTheCommitIndexDoes) {
   MakeLog(20);
-  ASSERT_TRUE(ContinueLogBehind(fs_, clock_, dir_, StateAt(11, 2)).ok());
+  ASSERT_TRUE(server::ContinueLogBehind(fs_, clock_, dir_, StateAt(11, 2)).ok());
   const wal::Summary log = Read();
   EXPECT_EQ(log.snapshot.index, 11u);
   EXPECT_EQ(log.last_index, 20u);
@@ -208,7 +208,7 @@ TEST_F(MemberLogTest, AStateBeforeTheCommitIndexDoes) {
 
 TEST_F(MemberLogTest, EntriesThatContradictTheStateGo) {
   MakeLog(20);
-  ASSERT_TRUE(ContinueLogBehind(fs_, clock_, dir_, StateAt(15, 3)).ok());
+  ASSERT_TRUE(server::ContinueLogBehind(fs_, clock_, dir_, StateAt(15, 3)).ok());
   const wal::Summary log = Read();
   EXPECT_EQ(log.last_index, 15u) << "a later leader overwrote them";
   EXPECT_EQ(log.hard_state, (wal::HardState{3, 0, 15})) << "it never voted in that term";
@@ -216,7 +216,7 @@ TEST_F(MemberLogTest, EntriesThatContradictTheStateGo) {
 
 TEST_F(MemberLogTest, AStateBeyondTheLogIsItsNewEnd) {
   MakeLog(20);
-  ASSERT_TRUE(ContinueLogBehind(fs_, clock_, dir_, StateAt(500, 2)).ok());
+  ASSERT_TRUE(server::ContinueLogBehind(fs_, clock_, dir_, StateAt(500, 2)).ok());
   const wal::Summary log = Read();
   EXPECT_EQ(log.last_index, 500u);
   EXPECT_EQ(log.hard_state, (wal::HardState{2, kSelf, 500}));
@@ -224,8 +224,9 @@ TEST_F(MemberLogTest, AStateBeyondTheLogIsItsNewEnd) {
 
 TEST_F(MemberLogTest, AStateFromBeforeTheLogIsRefused) {
   MakeLog(20);
-  EXPECT_TRUE(absl::IsFailedPrecondition(ContinueLogBehind(fs_, clock_, dir_, StateAt(9, 2))));
-  EXPECT_TRUE(ContinueLogBehind(fs_, clock_, dir_, StateAt(10, 2)).ok());
+  EXPECT_TRUE(
+      absl::IsFailedPrecondition(server::ContinueLogBehind(fs_, clock_, dir_, StateAt(9, 2))));
+  EXPECT_TRUE(server::ContinueLogBehind(fs_, clock_, dir_, StateAt(10, 2)).ok());
   EXPECT_EQ(Read().last_index, 20u);
 }
 
@@ -240,7 +241,7 @@ TEST_F(MemberLogTest, EveryCrashLeavesTheOldLogOrTheNewOne) {
     MakeLog(20);
     fs_.SyncAll();
     fs_.PowerOffAfter(writes);
-    done += ContinueLogBehind(fs_, clock_, dir_, StateAt(15, 2)).ok() ? 1 : 0;
+    done += server::ContinueLogBehind(fs_, clock_, dir_, StateAt(15, 2)).ok() ? 1 : 0;
     fs_.CrashAtRandom(*random);
     const wal::Summary log = Read();
     EXPECT_TRUE(log.snapshot.index == 10 || log.snapshot.index == 15) << writes;
@@ -248,25 +249,27 @@ TEST_F(MemberLogTest, EveryCrashLeavesTheOldLogOrTheNewOne) {
     EXPECT_EQ(log.hard_state.term, 2u);
     EXPECT_EQ(log.hard_state.vote, kSelf);
     EXPECT_TRUE(done == 0 || log.snapshot.index == 15u);
-    ASSERT_TRUE(ContinueLogBehind(fs_, clock_, dir_, StateAt(16, 2)).ok()) << "the next try";
+    ASSERT_TRUE(server::ContinueLogBehind(fs_, clock_, dir_, StateAt(16, 2)).ok())
+        << "the next try";
     EXPECT_EQ(Read().last_index, 20u) << writes;
   }
 }
 
 TEST_F(MemberLogTest, TheLogKnowsTheMembers) {
   MakeLog(20);
-  EXPECT_TRUE(ReadLogFacts(fs_, dir_)->others.empty()) << "its snapshot file is not there";
-  ASSERT_TRUE(ContinueLogBehind(fs_, clock_, dir_, StateAt(15, 2)).ok());
-  const auto facts = ReadLogFacts(fs_, dir_);
+  EXPECT_TRUE(server::ReadLogFacts(fs_, dir_)->others.empty()) << "its snapshot file is not there";
+  ASSERT_TRUE(server::ContinueLogBehind(fs_, clock_, dir_, StateAt(15, 2)).ok());
+  const auto facts = server::ReadLogFacts(fs_, dir_);
   ASSERT_TRUE(facts.ok()) << facts.status();
   EXPECT_EQ(facts->member_id, kSelf);
   EXPECT_EQ(facts->cluster_id, kClusterId);
   EXPECT_EQ(facts->begin_index, 15u);
-  const PeerUrls others = {{"http://a:1"}, {"http://b:1", "http://b:2"}};
+  const server::PeerUrls others = {{"http://a:1"}, {"http://b:1", "http://b:2"}};
   EXPECT_EQ(facts->others, others);
-  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}), others);
-  const KnownMembers alone{{{kSelf, {"http://self:1"}}}, 16};
-  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, alone), PeerUrls()) << "the storage is newer";
+  EXPECT_EQ(server::MembersInDamagedFiles(fs_, dir_, {}, {}), others);
+  const server::KnownMembers alone{{{kSelf, {"http://self:1"}}}, 16};
+  EXPECT_EQ(server::MembersInDamagedFiles(fs_, dir_, {}, alone), server::PeerUrls())
+      << "the storage is newer";
 }
 
 TEST_F(MemberLogTest, ALogCutAmongTheFoundersDoesNotProveTheMemberAlone) {
@@ -281,40 +284,44 @@ TEST_F(MemberLogTest, ALogCutAmongTheFoundersDoesNotProveTheMemberAlone) {
                              change.view()};
   ASSERT_TRUE((*wal)->Save({}, {&entry, 1}).ok());
   ASSERT_TRUE((*wal)->Sync().ok());
-  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}), std::nullopt);
+  EXPECT_EQ(server::MembersInDamagedFiles(fs_, dir_, {}, {}), std::nullopt);
 
   ASSERT_TRUE((*wal)->Save({1, 0, 1}, {}).ok());
   ASSERT_TRUE((*wal)->Close().ok());
-  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}), PeerUrls()) << "the list is whole";
+  EXPECT_EQ(server::MembersInDamagedFiles(fs_, dir_, {}, {}), server::PeerUrls())
+      << "the list is whole";
 }
 
 TEST_F(MemberLogTest, ALogIsWholeAgainOnceItHasWhatWasAcknowledged) {
   MakeLog(20);
-  Damage damage;
+  server::Damage damage;
   damage.found = "tocommit(20) is out of range [lastIndex(15)].";
-  EXPECT_TRUE(CheckLogAgain(fs_, dir_, damage).ok());
+  EXPECT_TRUE(server::CheckLogAgain(fs_, dir_, damage).ok());
   damage.applied_index = 21;
-  EXPECT_EQ(PartDamagedBy(CheckLogAgain(fs_, dir_, damage)), DamagedPart::kLog);
+  EXPECT_EQ(PartDamagedBy(server::CheckLogAgain(fs_, dir_, damage)), DamagedPart::kLog);
   damage.applied_index = 0;
   damage.found = "tocommit(21) is out of range [lastIndex(20)].";
-  EXPECT_EQ(PartDamagedBy(CheckLogAgain(fs_, dir_, damage)), DamagedPart::kLog);
+  EXPECT_EQ(PartDamagedBy(server::CheckLogAgain(fs_, dir_, damage)), DamagedPart::kLog);
 }
 
 TEST_F(MemberLogTest, TheLogAndTheStorageMustHaveOneOwner) {
-  const auto found = [this] { return FindOwner(fs_, dir_).value().value_or(Owner()); };
+  const auto found = [this] {
+    return server::FindOwner(fs_, dir_).value().value_or(server::Owner());
+  };
   EXPECT_EQ(found().member_id, 0u);
   MakeLog(20);
   EXPECT_EQ(found().member_id, kSelf);
-  const Place place{"/a \xff\n", "/w", true};
-  ASSERT_TRUE(RecordOwner(fs_, dir_, {kSelf, kClusterId, place, {"http://self:1"}}).ok());
+  const server::FileLocation place{"/a \xff\n", "/w", true};
+  ASSERT_TRUE(server::RecordOwner(fs_, dir_, {kSelf, kClusterId, place, {"http://self:1"}}).ok());
   EXPECT_EQ(found().place.data_dir, "/a \xff\n");
   EXPECT_EQ(found().place.wal_dir, "/w");
   EXPECT_TRUE(found().place.wal_has_device);
-  for (const Owner& other : {Owner{kSelf + 1, kClusterId, {}, {}}, Owner{kSelf, 1, {}, {}}}) {
-    ASSERT_TRUE(RecordOwner(fs_, dir_, other).ok());
-    EXPECT_TRUE(absl::IsFailedPrecondition(FindOwner(fs_, dir_).status()));
+  for (const server::Owner& other :
+       {server::Owner{kSelf + 1, kClusterId, {}, {}}, server::Owner{kSelf, 1, {}, {}}}) {
+    ASSERT_TRUE(server::RecordOwner(fs_, dir_, other).ok());
+    EXPECT_TRUE(absl::IsFailedPrecondition(server::FindOwner(fs_, dir_).status()));
   }
-  fs_.Corrupt(OwnerPath(dir_), 23, 1);
+  fs_.Corrupt(server::OwnerPath(dir_), 23, 1);
   EXPECT_EQ(found().cluster_id, kClusterId) << "a damaged file says nothing";
 }
 
@@ -324,9 +331,9 @@ TEST_F(MemberLogTest, AnOldSegmentThatCannotBeOpenedHidesNoOwner) {
   const std::string last = base::JoinPath(dir_.WalDir(), "0000000000000001-0000000000000001.wal");
   ASSERT_TRUE(fs_.Rename(old, last).ok());
   ASSERT_TRUE(fs_.CreateDirs(old).ok());
-  const auto owner = FindOwner(fs_, dir_);
+  const auto owner = server::FindOwner(fs_, dir_);
   ASSERT_TRUE(owner.ok()) << owner.status();
-  EXPECT_EQ(owner->value_or(Owner()).member_id, kSelf);
+  EXPECT_EQ(owner->value_or(server::Owner()).member_id, kSelf);
 }
 
 TEST_F(MemberLogTest, ADamagedLogSaysSo) {
@@ -334,7 +341,7 @@ TEST_F(MemberLogTest, ADamagedLogSaysSo) {
   const auto names = fs_.List(dir_.WalDir());
   auto file = fs_.Open(base::JoinPath(dir_.WalDir(), names->front()), base::OpenMode::kReadWrite);
   ASSERT_TRUE((*file)->WriteAt(200, std::string_view("damage")).ok());
-  const auto facts = ReadLogFacts(fs_, dir_);
+  const auto facts = server::ReadLogFacts(fs_, dir_);
   EXPECT_EQ(PartDamagedBy(facts.status()), DamagedPart::kLog) << facts.status();
 }
 

@@ -1,0 +1,31 @@
+etcdd_library(
+  NAME etcdd_datadir
+  SOURCES
+    bootstrap_id_file.cc
+    damage_note.cc
+    directory_state.cc
+    hidden_files.cc
+    member_log.cc
+    own_dir.cc
+    owner.cc
+    replace_member.cc
+    failover_record.cc
+    unused_cluster.cc
+    lost_disk.cc
+  HEADERS
+    aside_dir.h
+    bootstrap_id_file.h
+    damage_note.h
+    directory_id.h
+    directory_state.h
+    failover_record.h
+    file_names.h
+    hidden_files.h
+    lost_disk.h
+    member_log.h
+    own_dir.h
+    owner.h
+    replace_member.h
+    unused_cluster.h
+  DEPENDS absl::status absl::statusor etcdd_config etcdd_membership etcdd_snap etcdd_start
+  PRIVATE_DEPENDS etcdd_apply_wire etcdd_proto etcdd_wal)

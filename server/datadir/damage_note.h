@@ -1,0 +1,58 @@
+#pragma once
+
+// The note about damaged files that lies beside them until the member is whole again. It tells the
+// next start what to check again, and how far a member has come that joins its cluster anew.
+//
+// Thread-safe: no state.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/base/file_system.h"
+#include "server/config/data_dir.h"
+#include "server/start/damage.h"
+
+namespace etcdd::server {
+
+// The members as of a log index, this one included.
+struct KnownMembers {
+  std::map<uint64_t, std::vector<std::string>> urls;  // peer URLs, by id
+  uint64_t index = 0;
+};
+
+struct Damage {
+  DamagedPart part = DamagedPart::kStorage;
+  std::string found;  // the error's text
+  // Peer URLs of each other member, as far as known.
+  std::vector<std::vector<std::string>> others;
+  // These three are not part of the note.
+  KnownMembers stored;               // in the storage, if it could be read
+  bool found_while_running = false;  // a start might not find it again
+  bool removed = false;              // the files are intact, but their member was removed
+
+  // Whose files are damaged; 0: not known.
+  uint64_t member_id = 0;
+  uint64_t cluster_id = 0;
+  uint64_t applied_index = 0;  // of the storage beside a damaged log; 0: not known
+
+  // A member with a damaged log joins its cluster anew; how far that is.
+  std::optional<bool> stays_learner;  // it had no vote before the damage
+  uint64_t new_id = 0;                // 0: the others have not given it one
+  bool cleared = false;               // nothing of the former member's files is left
+  bool added_again = false;           // after a removal; the files are set aside (old_files.h)
+};
+
+std::string DamageNotePath(const DataDir& dir);
+// nullopt: there is none. One that cannot be read is taken for a note about the log. Errors are
+// the disk's.
+absl::StatusOr<std::optional<Damage>> ReadDamageNote(base::FileSystem& fs, const DataDir& dir);
+// Durable when it returns.
+absl::Status WriteDamageNote(base::FileSystem& fs, const DataDir& dir, const Damage& damage);
+absl::Status RemoveDamageNote(base::FileSystem& fs, const DataDir& dir);
+
+}  // namespace etcdd::server

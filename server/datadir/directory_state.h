@@ -1,0 +1,110 @@
+#pragma once
+
+// What a data directory holds, as one value. DecideStart (start_decision.h) says what it leads to,
+// one step in each call.
+//
+// The legal combinations, which a crash can leave:
+//
+//   Layout        Log       Note                      the member
+//   kEmpty        -         -                         has never started
+//   kHalfFounded  -         -                         was killed while it founded or restored
+//   kOurs         kNone     kNone, kRejoins           looks for a cluster
+//   kOurs         kEmpty    kNone, kRejoins           has joined, and received nothing
+//   kOurs         kPresent  any but kOfOtherMember    has data
+//   kOurs         any       kDeleting, kSettingAside  was killed while it gave up its files
+//
+// Lost files and operators can make all others, so DecideStart has an answer for each.
+//
+// Invariants:
+//   1. The owner file and all WAL segments name one member of one cluster.
+//   2. A directory with any sign of an earlier WAL never starts as a new member.
+//   3. A start deletes only a WAL that has acknowledged nothing: a half-founded or an empty one.
+//      All other files go only in a repair (repair/README.md).
+//   4. Only a process that has the lock deletes files.
+//
+// The functions block.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/base/file_system.h"
+#include "server/config/config.h"
+#include "server/config/data_dir.h"
+#include "server/datadir/damage_note.h"
+#include "server/datadir/failover_record.h"
+#include "server/datadir/member_log.h"
+#include "server/datadir/owner.h"
+#include "server/membership/peer_identity.h"
+
+namespace etcdd::server {
+
+struct DirectoryState {
+  enum class Layout : uint8_t {
+    kEmpty,        // no file of a member
+    kOurs,         // etcdd.version names a known format
+    kEtcd,         // snap/db is etcd's database
+    kVersionLost,  // a member's files, and etcdd.version is missing or corrupt
+    kHalfFounded,  // member.unfinished and etcdd.id; a WAL, if any, has that id
+    kWalOnly,      // only with `auto`: the WAL is there, but not its data directory (lost_disk.h)
+    kUnusable,     // a newer format, a proxy's files, or unfinished work of etcddutl
+  };
+  enum class Log : uint8_t {
+    kNone,     // no WAL, and no sign of one
+    kLost,     // no WAL, but wal-end or etcdd.owner
+    kEmpty,    // only with `auto`: a WAL without entries, and no etcdd.owner
+    kPresent,  // any other WAL; it may be corrupt
+  };
+  enum class Note : uint8_t {
+    kNone,
+    kOfOtherMember,  // an operator has put other files beside it
+    kUnconfirmed,    // it names corruption that this start has not found yet
+    kLogFails,       // it names the WAL, and reading that fails again
+    kDeleting,       // the member has a new id; its files may be half deleted
+    kSettingAside,   // it was removed and added again; its files may be half moved
+    kRejoins,        // the old files are gone
+  };
+
+  Layout layout = Layout::kEmpty;
+  // Why no member runs on this layout, or why the WAL fails. With the remedy.
+  absl::Status problem;
+  std::vector<std::string> unknown_names;
+  bool had_wal = false;  // by wal/ or wal-end
+  bool has_note = false;
+
+  // The rest is read only under the lock: another process could change it.
+  bool is_locked = false;
+  Log log = Log::kNone;
+  Note note = Note::kNone;
+  bool has_no_force_mark = false;
+  Damage noted;  // the note's content
+  std::optional<Owner> owner;
+  membership::BootstrapId history;
+  // A failover that has taken effect, and whose member has not served yet.
+  std::optional<FailoverRecord> failover;
+  // The record of a failover that never took effect, or that an older release has run past.
+  bool has_stale_failover = false;
+  bool has_archive = false;  // the files have a timeline in an archive
+  // The path of a second member directory in or above the data directory; empty: there is none.
+  // It keeps StartAction::kJoinOrFound from founding a cluster.
+  std::string other_data;
+  // The members by the WAL. That takes a whole pass, so it is read only with `auto`, for a member
+  // that may be alone. It has no voters if they are not known.
+  LogFacts members;
+
+  bool HasOneVoter() const { return members.voters.size() == 1; }
+};
+
+std::string NoForceMarkPath(const Config& config);
+// DirectoryState::other_data as it is at this moment.
+std::string FindOtherData(base::FileSystem& fs, const DataDir& dir, const DirectoryState& state);
+
+// Changes nothing. An error: the files cannot be read, a volume hides them, or they break
+// invariant 1.
+absl::StatusOr<DirectoryState> ReadDirectory(base::FileSystem& fs, const Config& config,
+                                             bool is_locked);
+
+}  // namespace etcdd::server

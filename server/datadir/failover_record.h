@@ -1,0 +1,67 @@
+#pragma once
+
+// The file member/snap/etcdd.failover, which makes a failover one durable step.
+//
+// The record is written first, and has no effect yet. Then one atomic append to the WAL removes all
+// other members. From then on the record counts: no server starts until all that it asks for is
+// done. Releases before 1.2 ignore the file.
+//
+// Blocks. Requires: this process has locked the directory.
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/base/file_system.h"
+#include "server/config/data_dir.h"
+#include "server/datadir/member_log.h"
+
+namespace etcdd::server {
+
+struct FailoverRecord {
+  // The numbers are stored.
+  enum class Stage : uint8_t {
+    kPrepared = 0,  // the bump and the new bootstrap id may be missing
+    kWritten = 1,   // the files are complete, and no server has run on them
+    kGivenUp = 2,   // another cluster was there first, so these files must not serve
+    kClaimed = 3,   // the failover is over
+  };
+
+  Stage stage = Stage::kPrepared;
+  uint64_t bump_revisions = 0;
+  bool asks_peers = false;  // false: etcd's --force-new-cluster, which asks nobody
+
+  // The member and its former cluster, as its files had them.
+  uint64_t member_id = 0;
+  uint64_t cluster_id = 0;
+  uint64_t bootstrap_id = 0;  // 0: not known
+  PeerUrls others;
+  std::set<uint64_t> removed_ids;
+  uint64_t raft_term = 0;
+  uint64_t log_term = 0;  // of the last entry
+  uint64_t log_index = 0;
+
+  int64_t last_revision = 0;      // before the bump; 0: the WAL is not applied yet
+  int64_t archived_revision = 0;  // the archive's newest; 0: not known
+
+  // Whether `log` has the append, and the member has held no election since.
+  bool IsInEffect(const LogFacts& log) const;
+  bool operator==(const FailoverRecord&) const = default;
+};
+
+std::string EncodeFailoverRecord(const FailoverRecord& record);
+std::optional<FailoverRecord> ParseFailoverRecord(std::string_view text);
+
+std::string FailoverRecordPath(const DataDir& dir);
+// nullopt: there is none. DataLoss: the file is corrupt.
+absl::StatusOr<std::optional<FailoverRecord>> ReadFailoverRecord(base::FileSystem& fs,
+                                                                 const DataDir& dir);
+// Durable when it returns.
+absl::Status WriteFailoverRecord(base::FileSystem& fs, const DataDir& dir,
+                                 const FailoverRecord& record);
+
+}  // namespace etcdd::server

@@ -1,0 +1,73 @@
+#pragma once
+
+// The name of every file and directory that etcdd adds to a data directory. The rest is etcd's
+// layout:
+//
+//   member/wal/         the WAL, unless --wal-dir names another place
+//   member/snap/*.snap  raft snapshots; *.snap.db are received database snapshots
+//   member/snap/db      etcd's database. etcdd puts a directory there, so that etcd does not start
+//
+// The names are released: every later version must find its files under them.
+
+namespace etcdd::server {
+
+// --- In DATA-DIR/member ---
+
+// The files are etcdd's, in this format. It is written before any other file.
+inline constexpr char kVersionFileName[] = "etcdd.version";
+// Locked while a process uses the directory.
+inline constexpr char kLockFileName[] = "etcdd.lock";
+// The member id for the next WAL, until that WAL is complete.
+inline constexpr char kDirectoryIdName[] = "etcdd.id";
+// How far a repair has come, until the member votes again.
+inline constexpr char kDamageNoteName[] = "etcdd.damaged";
+// Which etcd release's rules apply in a mixed cluster.
+inline constexpr char kEtcdClusterName[] = "etcd-cluster";
+// Up to which entry etcd wrote the WAL, after an in-place migration.
+inline constexpr char kEtcdLogEndName[] = "etcd-log-end";
+
+// --- In DATA-DIR/member/snap ---
+
+// The database. A later one has a suffix (server/config/backend_dir.h).
+inline constexpr char kDatabaseName[] = "etcdd.db";
+// There was a WAL, and it was synced up to here.
+inline constexpr char kWalEndName[] = "wal-end";
+// The files are incomplete: a founding or a restore is under way.
+inline constexpr char kUnfinishedMarkName[] = "member.unfinished";
+// No repair may replace the files, from a restore until the member has served.
+inline constexpr char kRestoredMarkName[] = "etcdd.restored";
+// Which member has served from these files, and where they lay.
+inline constexpr char kOwnerFileName[] = "etcdd.owner";
+// Which history of the cluster the files belong to.
+inline constexpr char kBootstrapIdName[] = "etcdd.bootstrap";
+// --force-new-cluster has been used up, until a start without it.
+inline constexpr char kNoForceMarkName[] = "etcdd.no-force";
+// The last failover of this member, and how far it has come.
+inline constexpr char kFailoverRecordName[] = "etcdd.failover";
+// Which timeline of the archive the files belong to.
+inline constexpr char kTimelineFileName[] = "etcdd.timeline";
+
+// --- Directories beside DATA-DIR/member, or on its volume (aside_dir.h) ---
+
+// etcd's files after an in-place migration.
+inline constexpr char kKeptMemberName[] = "member.etcd";
+// The same while they are gathered.
+inline constexpr char kKeptDraftName[] = "member.etcd.tmp";
+// The converted files of an in-place migration that an earlier release did not finish.
+inline constexpr char kConvertedMemberName[] = "member.etcdd";
+// The files from before the member was removed and added again.
+inline constexpr char kRemovedMemberName[] = "member.removed";
+// With a number: a cluster of one that never took a write.
+inline constexpr char kUnusedMemberPrefix[] = "member.unused.";
+// With a number: the files that a restore has replaced.
+inline constexpr char kReplacedMemberPrefix[] = "member.replaced.";
+// The same while they are moved.
+inline constexpr char kReplacedDraftName[] = "member.replacing";
+// The files that are about to replace them.
+inline constexpr char kNewMemberName[] = "member.new";
+// A data directory that etcddutl is filling.
+inline constexpr char kDraftName[] = "draft";
+// Where a restore test restores the backup.
+inline constexpr char kBackupScratchName[] = "backup-scratch";
+
+}  // namespace etcdd::server

@@ -1,0 +1,507 @@
+#include "server/lifecycle/member_start.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/bind_front.h"
+#include "absl/strings/str_cat.h"
+#include "mvcc/backend/buckets.h"
+#include "server/base/check.h"
+#include "server/base/disk/files.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/config/data_dir.h"
+#include "server/datadir/bootstrap_id_file.h"
+#include "server/datadir/directory_id.h"
+#include "server/datadir/member_log.h"
+#include "server/datadir/unused_cluster.h"
+#include "server/lifecycle/options.h"
+#include "server/lifecycle/repair/old_files.h"
+#include "server/lifecycle/repair/twin_check.h"
+#include "server/start/cluster_release.h"
+#include "server/start/damage.h"
+#include "server/start/join.h"
+#include "server/start/stop_reason.h"
+
+namespace etcdd::server {
+namespace {
+
+// A data directory that another process holds is tried again this often; the operator hears of it
+// after the first second.
+constexpr absl::Duration kLockRetryInterval = absl::Milliseconds(200);
+constexpr absl::Duration kLockWarningAfter = absl::Seconds(1);
+
+// A start reads little of the storage, and would miss a damaged block.
+absl::Status ReadAllRecords(const mvcc::View& view) {
+  for (const mvcc::Bucket bucket : mvcc::ReplicatedBuckets()) {
+    ETCDD_RETURN_IF_ERROR(
+        view.Scan(bucket, "", "", [](std::string_view, std::string_view) { return true; }));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+MemberStart::MemberStart(Config* config, const RunParts* parts, MemberStorage* storage,
+                         DamageReport* damage)
+    : config_(*config),
+      parts_(*parts),
+      host_(*parts->host),
+      history_(*parts->history),
+      fs_(host_.fs()),
+      storage_(*storage),
+      damage_(*damage),
+      dir_(config->data_dir, config->wal_dir),
+      has_force_flag_(config->force_new_cluster) {}
+
+absl::StatusOr<OpenedMember> MemberStart::Open() {
+  using enum StartAction;
+  config_.force_new_cluster &= history_.is_first_start;
+  ETCDD_RETURN_IF_ERROR(ReadFiles());
+  StartStep step{kLock};
+  while (step.action != kJoinOrFound && step.action != kStartAsListed && step.action != kRestart) {
+    step = DecideStart(config_, facts_);
+    history_.is_waiting = step.action == kJoinOrFound || step.action == kWait;
+    ETCDD_RETURN_IF_ERROR(Act(step));
+  }
+  ETCDD_RETURN_IF_ERROR(ListenForClients());
+  absl::StatusOr<OpenedMember> member = OpenMember(step.action);
+  ETCDD_RETURN_IF_ERROR(NoteDamage(member.status()));
+  history_.is_waiting = false;
+  ETCDD_RETURN_IF_ERROR(RecordForceFlag());
+  return member;
+}
+
+// A member that is being forced has no cluster that could repair it.
+absl::Status MemberStart::NoteDamage(absl::Status status) {
+  if (!config_.force_new_cluster) damage_.Note(status, storage_.backend().get(), nullptr);
+  return status;
+}
+
+absl::Status MemberStart::Act(const StartStep& step) {
+  using enum StartAction;
+  switch (step.action) {
+    case kDropHalfFounded:
+      ETCDD_RETURN_IF_ERROR(DropUnusedLog());
+      lock_.reset();  // the directory is prepared again
+      return ExpectNewLayout();
+    case kRepairVersion:
+      ETCDD_RETURN_IF_ERROR(storage_.RepairVersionFile());
+      return ExpectNewLayout();
+    case kTakeOver: {
+      if (!parts_.take_over) return facts_.directory.problem;
+      lock_.reset();
+      ETCDD_ASSIGN_OR_RETURN(taken_over_, parts_.take_over());
+      return ExpectNewLayout();
+    }
+    case kLock:
+      if (facts_.directory.problem.ok()) ETCDD_RETURN_IF_ERROR(PrepareDataDir());
+      ETCDD_RETURN_IF_ERROR(LockDataDir());
+      return ReadFiles();
+    case kDropNote:
+      ETCDD_CHECK(lock_ != nullptr && facts_.directory.owner.has_value());
+      ETCDD_RETURN_IF_ERROR(RemoveDamageNote(fs_, dir_));
+      return ReadFiles();
+    case kDropFailoverRecord:
+      ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs_, FailoverRecordPath(dir_)));
+      return ReadFiles();
+    case kSetAsideUnused:
+      ETCDD_RETURN_IF_ERROR(CheckInitialCluster(config_));
+      ETCDD_RETURN_IF_ERROR(SetAsideUnusedCluster(fs_, dir_));
+      return ReadFiles();
+    case kAskPeers:
+      return AskPeers();
+    case kWait:
+      return WaitForPeers(step.reason);
+    case kIgnoreForce:
+      return IgnoreForceFlag(step.reason);
+    case kPlanFailover:
+      return PlanFailover();
+    case kWriteFailover:
+      return WriteFailover();
+    case kClaimFailover:
+      ETCDD_RETURN_IF_ERROR(RecordForceFlag());
+      return ClaimFailover(host_, config_, &*facts_.directory.failover);
+    case kOpenDatabase:
+      return OpenStorage();
+    case kRefuse:
+      return step.reason;
+    case kResumeRepair:
+      if (IsRemoval(step.reason) || PartDamagedBy(step.reason).has_value()) {
+        damage_.found.emplace(facts_.directory.noted).removed = IsRemoval(step.reason);
+      }
+      return step.reason;
+    case kReportLostLog:
+      return NoteDamage(ReportLostLog());
+    case kJoinOrFound:
+      return NoteDamage(JoinOrFound());
+    case kStartAsListed:
+    case kRestart:
+      break;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status MemberStart::ReadFiles() {
+  ETCDD_ASSIGN_OR_RETURN(facts_.directory, ReadDirectory(fs_, config_, lock_ != nullptr));
+  if (const std::optional<FailoverRecord>& failover = facts_.directory.failover) {
+    config_.force_new_cluster = true;
+    config_.force_bump_revisions = failover->bump_revisions;
+  }
+  if (lock_ != nullptr && history_.leftover.has_value()) {
+    std::tie(facts_.directory.members, facts_.peers) =
+        *std::exchange(history_.leftover, std::nullopt);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status MemberStart::ExpectNewLayout() {
+  const DirectoryState::Layout before = facts_.directory.layout;
+  ETCDD_RETURN_IF_ERROR(ReadFiles());
+  return facts_.directory.layout == before ? facts_.directory.problem : absl::OkStatus();
+}
+
+absl::Status MemberStart::CheckSameFiles() const {
+  const DirectoryState& before = facts_.directory;
+  ETCDD_ASSIGN_OR_RETURN(const DirectoryState now, ReadDirectory(fs_, config_, /*is_locked=*/true));
+  if (now.layout == before.layout && now.log == before.log && now.other_data == before.other_data) {
+    return absl::OkStatus();
+  }
+  return RestartError("its files have changed while it waited");
+}
+
+absl::Status MemberStart::PrepareDataDir() {
+  const DirectoryState& state = facts_.directory;
+  for (const std::string& name : state.unknown_names) {
+    ETCDD_LOG(kWarn, "found invalid file under data directory",
+              {{"filename", name}, {"data-dir", dir_.root()}});
+  }
+  const bool empty = state.layout == DirectoryState::Layout::kEmpty;
+  ETCDD_LOG(kInfo,
+            empty ? "Initialize and start etcd server" : "server has already been initialized",
+            {{"data-dir", dir_.root()}, {"dir-type", empty ? "empty" : "member"}});
+  if (!state.had_wal && !parts_.discover && (config_.IsAuto() || !state.has_note)) {
+    ETCDD_RETURN_IF_ERROR(CheckInitialCluster(config_));
+  }
+  ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
+  ETCDD_RETURN_IF_ERROR(fs_.CheckWritable(dir_.MemberDir()));
+  ETCDD_RETURN_IF_ERROR(fs_.CheckWritable(dir_.SnapDir()));
+  // Found out here and not at the next segment, when the member would have to stop.
+  return fs_.Exists(dir_.WalDir()) ? fs_.CheckWritable(dir_.WalDir()) : absl::OkStatus();
+}
+
+absl::Status MemberStart::LockDataDir() {
+  const absl::Duration begin = host_.clock().Monotonic();
+  bool warned = false;
+  lock_.reset();
+  while (true) {
+    ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
+    if (lock_ != nullptr) return absl::OkStatus();
+    const absl::Duration waited = host_.clock().Monotonic() - begin;
+    if (!warned && waited >= kLockWarningAfter) {
+      warned = true;
+      ETCDD_LOG(kWarn, "db file is flocked by another process, or taking too long",
+                {{"path", dir_.LockFile()}, {"took", base::LogDuration(waited)}});
+    }
+    if (!host_.Wait(kLockRetryInterval)) {
+      return absl::CancelledError("stopped while waiting for the data directory");
+    }
+  }
+}
+
+absl::Status MemberStart::DropUnusedLog() {
+  ETCDD_CHECK(lock_ != nullptr);
+  ETCDD_CHECK(facts_.directory.layout == DirectoryState::Layout::kHalfFounded ||
+              (facts_.directory.log == DirectoryState::Log::kEmpty && facts_.has_applied == false));
+  storage_.Close();
+  ETCDD_RETURN_IF_ERROR(repair::RemoveMemberFiles(fs_, dir_));
+  return base::RemoveDurably(fs_, UnfinishedMarkPath(dir_));
+}
+
+absl::Status MemberStart::AskPeers() {
+  const Owner self = facts_.directory.owner.value_or(Owner());
+  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, self.cluster_id, self.member_id));
+  const LogFacts& members = facts_.directory.members;
+  // It says so before it asks, so that one of two such members sees the other.
+  if (members.HasAlwaysBeenAlone() && !facts_.peers.has_value()) {
+    host_.RefuseWith(membership::Activity::kWaitsWithData,
+                     absl::StrCat(kWaitsWithData, "it asks its peers for their cluster"));
+  }
+  ETCDD_ASSIGN_OR_RETURN(
+      facts_.peers,
+      AwaitSurvey(host_, facts_.peers.value_or(PeersToSurvey(config_, members.others)),
+                  config_.timeouts(), /*asks_for_quorum=*/false));
+  return absl::OkStatus();
+}
+
+absl::Status MemberStart::WaitForPeers(const absl::Status& reason) {
+  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  host_.RefuseWith(membership::Activity::kWaitsWithData,
+                   absl::StrCat(kWaitsWithData, reason.message()));
+  if (log_limiter_.IsDue()) {
+    ETCDD_LOG(kWarn, "this member waits, and does not serve its data", {base::LogField(reason)});
+  }
+  return host_.Wait(joining::kRetryInterval) ? AskPeers() : absl::CancelledError("asked to stop");
+}
+
+absl::Status MemberStart::ListenForClients() {
+  if (!parts_.listen || std::exchange(listens_for_clients_, true)) return absl::OkStatus();
+  return parts_.listen();
+}
+
+absl::Status MemberStart::OpenStorage() {
+  const DirectoryState& state = facts_.directory;
+  if (state.note != DirectoryState::Note::kNone) {
+    (state.note == DirectoryState::Note::kRejoins ? damage_.rejoin_note : damage_.doubted_note) =
+        state.noted;
+  }
+  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  // A member that may wait leaves the client URLs to the probes.
+  facts_.has_applied = false;
+  if (DecideStart(config_, facts_).action != StartAction::kJoinOrFound &&
+      !config_.force_new_cluster) {
+    ETCDD_RETURN_IF_ERROR(ListenForClients());
+  }
+  ETCDD_RETURN_IF_ERROR(NoteDamage(NoteLostBootstrapId(fs_, dir_)));
+  ETCDD_RETURN_IF_ERROR(NoteDamage(storage_.Open()));
+  if (damage_.doubted_note && damage_.doubted_note->part == DamagedPart::kStorage) {
+    ETCDD_RETURN_IF_ERROR(NoteDamage(ReadAllRecords(*storage_.backend()->NewView())));
+  }
+  ETCDD_RETURN_IF_ERROR(CheckNoTwin());
+  const absl::StatusOr<uint64_t> applied = ReadConsistentIndex(*storage_.backend());
+  facts_.has_applied = applied.value_or(0) > 0;
+  return NoteDamage(applied.status());
+}
+
+absl::Status MemberStart::CheckNoTwin() {
+  if (!facts_.directory.owner.has_value() || config_.force_new_cluster) return absl::OkStatus();
+  Owner self = *facts_.directory.owner;
+  // The owner's file is as old as the last start of this release.
+  const KnownMembers stored = StoredMembers(storage_.backend().get());
+  const auto own = stored.urls.find(self.member_id);
+  if (own != stored.urls.end()) self.peer_urls = own->second;
+  // The member that these files belong to may be down now, and come back beside its copy.
+  for (const membership::Member& other : OtherMembers(config_)) {
+    if (!config_.IsAuto() || !other.HasAnyOf(self.peer_urls)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        config_.data_dir, " holds the files of ", other.name, ", not of ", config_.name,
+        ". Mount the right disk. If this is a copy, empty the directory"));
+  }
+  if (own != stored.urls.end() && stored.urls.size() == 1) self.peer_urls.clear();
+  return server::CheckNoTwin(host_, config_, self);
+}
+
+absl::Status MemberStart::ReportLostLog() {
+  // Bootstrap names these two signs in its error.
+  if (facts_.has_applied == true || facts_.directory.had_wal) {
+    ETCDD_RETURN_IF_ERROR(OpenLog(StartAction::kReportLostLog).status());
+  }
+  return LogDamage(absl::NotFoundError(
+      absl::StrCat("there is no WAL in ", dir_.WalDir(), ", but this member had one")));
+}
+
+absl::Status MemberStart::PlanFailover() {
+  const FailoverRequest request{.bump_revisions = config_.force_bump_revisions,
+                                .asks_peers = config_.IsAuto(),
+                                .read_archive = parts_.read_archived_history};
+  ETCDD_ASSIGN_OR_RETURN(FailoverPlan plan,
+                         server::PlanFailover(host_, config_, facts_.directory, request));
+  facts_.failover_refusal = plan.refusal;
+  if (!plan.refusal.ok()) return absl::OkStatus();
+  planned_failover_ = std::move(plan.record);
+  for (const SurveyedPeer& peer : plan.peers) {
+    if (peer.error.empty()) continue;
+    ETCDD_LOG(kWarn, "failover: a member did not answer, and may still run",
+              {{"peer-urls", peer.urls}, {"error", peer.error}});
+  }
+  if (!plan.archive.ok()) {
+    ETCDD_LOG(kWarn,
+              "cannot compare the forced member with the archive; see `etcddutl backup list`",
+              {base::LogField(plan.archive.status())});
+  }
+  return absl::OkStatus();
+}
+
+absl::Status MemberStart::WriteFailover() {
+  std::optional<FailoverRecord>& record = facts_.directory.failover;
+  if (!record.has_value()) record = planned_failover_;
+  ETCDD_CHECK(record.has_value());
+  return server::WriteFailover(
+      host_, config_, {storage_.backend(), OpenLogOptions(), ServerOptions(config_, parts_.memory)},
+      &*record);
+}
+
+absl::Status MemberStart::IgnoreForceFlag(const absl::Status& reason) {
+  config_.force_new_cluster = false;
+  if (facts_.directory.log == DirectoryState::Log::kPresent)
+    ETCDD_RETURN_IF_ERROR(RecordForceFlag());
+  ETCDD_LOG(kWarn, "ignored --force-new-cluster; remove the flag", {base::LogField(reason)});
+  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  host_.RefuseWith(membership::Activity::kUntold, "this member is starting");
+  return absl::OkStatus();
+}
+
+absl::Status MemberStart::RecordForceFlag() {
+  const std::string mark = NoForceMarkPath(config_);
+  if (fs_.Exists(mark) == has_force_flag_) return absl::OkStatus();
+  return has_force_flag_ ? base::WriteDurably(fs_, mark, "") : base::RemoveDurably(fs_, mark);
+}
+
+absl::Status MemberStart::JoinOrFound() {
+  const std::optional<Owner>& owner = facts_.directory.owner;
+  joining::Self self;
+  if (owner.has_value()) self.empty_log_id = owner->member_id;
+  if (damage_.rejoin_note.has_value()) {
+    if (!config_.IsAuto()) self.cluster_id = damage_.rejoin_note->cluster_id;
+    self.former_cluster_id = damage_.rejoin_note->cluster_id;
+    self.former_id = damage_.rejoin_note->member_id;
+    self.id = damage_.rejoin_note->new_id;
+    self.id_is_from_repair = self.id != 0;
+    self.others = damage_.rejoin_note->others;
+  }
+  self.other_data = facts_.directory.other_data;
+  const joining::Hooks hooks{parts_.read_archive, nullptr, [this] { return CheckSameFiles(); }};
+  ETCDD_ASSIGN_OR_RETURN(new_place_, joining::FindCluster(host_, config_, std::move(self), hooks));
+  ETCDD_RETURN_IF_ERROR(CheckSameFiles());
+  if (new_place_->keeps_log) {
+    new_place_.reset();
+    return absl::OkStatus();
+  }
+  history_.began_empty |= !damage_.rejoin_note.has_value();
+  if (new_place_->replaced_id != 0 && !damage_.rejoin_note.has_value()) {
+    history_.replaced_id = new_place_->replaced_id;
+    history_.replaced_at = host_.clock().Wall();
+    ETCDD_LOG(kWarn,
+              "this member had no data and replaces itself; check that its volume is mounted",
+              {{"former-member-id", base::LogId(history_.replaced_id)}, {"data-dir", dir_.root()}});
+  }
+  if (facts_.directory.log == DirectoryState::Log::kEmpty) {
+    ETCDD_RETURN_IF_ERROR(DropUnusedLog());
+    ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
+    ETCDD_RETURN_IF_ERROR(storage_.Open());
+  }
+  if (const auto& cluster = new_place_->cluster) {
+    if (new_place_->id_is_from_repair) return absl::OkStatus();
+    const auto& release = cluster->release;
+    return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
+  }
+  host_.RefuseWith(
+      new_place_->restores ? membership::Activity::kRestores : membership::Activity::kFounds,
+      new_place_->restores ? "this member restores the backup: the others wait for it"
+                           : "this member founds its cluster");
+  ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs_, dir_, ""));
+  ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs_, UnfinishedMarkPath(dir_), ""));
+  return new_place_->restores ? Restore() : absl::OkStatus();
+}
+
+absl::Status MemberStart::Restore() {
+  storage_.Close();
+  lock_.reset();  // a restore takes it
+  ETCDD_RETURN_IF_ERROR(parts_.restore(NewLogOptions()));
+  ETCDD_RETURN_IF_ERROR(LockDataDir());
+  return storage_.Open();
+}
+
+BootstrapOptions MemberStart::NewLogOptions() const {
+  BootstrapOptions options = LogOptions(config_, parts_.memory, parts_.server.metrics);
+  if (!new_place_.has_value()) return options;
+  options.join = new_place_->cluster;
+  for (const membership::Member& founder : new_place_->founders) {
+    if (founder.id != new_place_->id) {
+      options.others.push_back(founder);
+      continue;
+    }
+    // All founders must write the same entries.
+    options.member_id = founder.id;
+    options.name = founder.name;
+    options.peer_urls = founder.peer_urls;
+  }
+  return options;
+}
+
+absl::Status MemberStart::DiscoverCluster() {
+  if (!parts_.discover || damage_.rejoin_note.has_value()) return absl::OkStatus();
+  if (facts_.directory.had_wal) {
+    ETCDD_LOG(kWarn,
+              "discovery token is ignored since cluster already initialized; "
+              "valid logs are found",
+              {{"wal-dir", dir_.WalDir()}});
+    return absl::OkStatus();
+  }
+  ETCDD_ASSIGN_OR_RETURN(config_, parts_.discover());
+  return CheckInitialCluster(config_);
+}
+
+absl::Status MemberStart::AskOthers(BootstrapOptions* bootstrap) {
+  const PeerScope peers = InAnyCluster(host_);
+  if (config_.initial_cluster_state == "existing") {
+    ETCDD_ASSIGN_OR_RETURN(bootstrap->join,
+                           JoinCluster(config_, peers, absl::bind_front(&Host::SameUrls, &host_)));
+    const auto& release = bootstrap->join->release;
+    return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
+  }
+  ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs_, dir_, ""));
+  bootstrap->others = OtherMembers(config_);
+  return CheckNotBootstrapped(config_, peers);
+}
+
+BootstrapOptions MemberStart::OpenLogOptions() const {
+  BootstrapOptions bootstrap = NewLogOptions();
+  bootstrap.backend_existed = storage_.backend_existed();
+  bootstrap.backend_path = storage_.backend_path();
+  bootstrap.wal.clock = &host_.clock();
+  bootstrap.wal.disk_free_bytes = parts_.server.disk_free_bytes;
+  bootstrap.wal.background = parts_.wal_background;
+  if (parts_.tune_log) parts_.tune_log(&bootstrap);
+  return bootstrap;
+}
+
+absl::StatusOr<Bootstrapped> MemberStart::OpenLog(StartAction action) {
+  ETCDD_RETURN_IF_ERROR(DiscoverCluster());
+  BootstrapOptions bootstrap = OpenLogOptions();
+  if (action == StartAction::kStartAsListed) ETCDD_RETURN_IF_ERROR(AskOthers(&bootstrap));
+  if (const auto& join = bootstrap.join) {
+    ETCDD_RETURN_IF_ERROR(
+        SaveToldBootstrapId(fs_, dir_, join->cluster_id, join->member_id, join->bootstrap_id));
+  }
+  ETCDD_ASSIGN_OR_RETURN(Bootstrapped member, Bootstrap(fs_, bootstrap, *storage_.backend()));
+  for (const std::string& path : {UnfinishedMarkPath(dir_), DirectoryIdPath(dir_)}) {
+    if (fs_.Exists(path)) ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs_, path));
+  }
+  return member;
+}
+
+absl::StatusOr<OpenedMember> MemberStart::OpenMember(StartAction action) {
+  ETCDD_ASSIGN_OR_RETURN(Bootstrapped member, OpenLog(action));
+  restarted_ = member.restarted;
+  ETCDD_LOG(kInfo, restarted_ ? "restarting local member" : "starting local member",
+            {{"cluster-id", base::LogId(member.cluster_id)},
+             {"local-member-id", base::LogId(member.member_id)},
+             {"commit-index", member.storage->hard_state().commit}});
+  EtcdServerOptions options = ServerOptions(config_, parts_.memory);
+  if (member.storage->hard_state().term == kFoundingTerm && !config_.force_new_cluster &&
+      fs_.Exists(RestoredMarkPath(dir_))) {
+    ETCDD_RETURN_IF_ERROR(
+        CheckFormerClusterStopped(config_, member.member_id, InCluster(member.cluster_id, host_)));
+  }
+  ETCDD_ASSIGN_OR_RETURN(options.bootstrap_id,
+                         OpenBootstrapId(fs_, dir_, member, *storage_.backend()->NewView(),
+                                         /*forced=*/false, *parts_.server.random));
+  ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, member.cluster_id, member.member_id));
+  ETCDD_ASSIGN_OR_RETURN(
+      options.joined_release,
+      ReleaseAtStart(host_, config_, member, *storage_.backend()->NewView(), taken_over_));
+  ETCDD_ASSIGN_OR_RETURN(options.etcd_log_end, EtcdLogEnd(fs_, dir_, member.storage->LastIndex()));
+  if (parts_.tune_server) parts_.tune_server(&options);
+  host_.Connect({member.member_id, member.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
+                 membership::ReleaseText(options.joined_release.value_or(
+                     membership::NewestRelease(membership::kOwnLevel)))});
+  return OpenedMember{std::move(member), std::move(options)};
+}
+
+}  // namespace etcdd::server

@@ -1,0 +1,99 @@
+#pragma once
+
+// Takes a member from its data directory to an open WAL and database. It reads the directory
+// (server/datadir/directory_state.h), asks start_decision.h for the next step, and takes that step.
+//
+// Blocks. Confined to the thread that starts the member.
+
+#include <memory>
+#include <optional>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/base/file_system.h"
+#include "server/config/config.h"
+#include "server/config/data_dir.h"
+#include "server/lifecycle/damage_report.h"
+#include "server/lifecycle/joining/joiner.h"
+#include "server/lifecycle/joining/log_rate_limiter.h"
+#include "server/lifecycle/run_parts.h"
+#include "server/lifecycle/start_decision.h"
+#include "server/lifecycle/storage.h"
+
+namespace etcdd::server {
+
+// With the storage, this is all that a server needs.
+struct OpenedMember {
+  Bootstrapped log;
+  EtcdServerOptions options;
+};
+
+class MemberStart {
+ public:
+  // Discovery changes `config`. Afterwards its force_new_cluster and force_bump_revisions say what
+  // this start has done. The constructor does not use `storage`.
+  MemberStart(Config* config, const RunParts* parts, MemberStorage* storage, DamageReport* damage);
+
+  // Opens the storage and connects the host. The directory stays locked while this object lives.
+  absl::StatusOr<OpenedMember> Open();
+
+  const DirectoryState& directory() const { return facts_.directory; }
+  bool has_force_flag() const { return has_force_flag_; }
+  // The member had a log already.
+  bool restarted() const { return restarted_; }
+
+ private:
+  absl::Status Act(const StartStep& step);
+  absl::Status ReadFiles();
+  // Reads the files after a conversion. An error: their layout is still the same.
+  absl::Status ExpectNewLayout();
+  // A restart error if files have come or gone during a wait.
+  absl::Status CheckSameFiles() const;
+  absl::Status PrepareDataDir();
+  absl::Status LockDataDir();
+  absl::Status DropUnusedLog();
+  absl::Status AskPeers();
+  absl::Status WaitForPeers(const absl::Status& reason);
+  absl::Status ListenForClients();
+  absl::Status OpenStorage();
+  absl::Status CheckNoTwin();
+  absl::Status ReportLostLog();
+  absl::Status PlanFailover();
+  absl::Status WriteFailover();
+  absl::Status IgnoreForceFlag(const absl::Status& reason);
+  // With `auto`, --force-new-cluster counts again only after a start without it.
+  absl::Status RecordForceFlag();
+  // Finds the cluster of an empty member that has `auto`, or has given up its files.
+  absl::Status JoinOrFound();
+  absl::Status Restore();
+  absl::Status DiscoverCluster();
+  BootstrapOptions NewLogOptions() const;
+  // What a member without a log has to learn from the others first.
+  absl::Status AskOthers(BootstrapOptions* bootstrap);
+  BootstrapOptions OpenLogOptions() const;
+  absl::StatusOr<Bootstrapped> OpenLog(StartAction action);
+  absl::StatusOr<OpenedMember> OpenMember(StartAction action);
+  // Returns `status`.
+  absl::Status NoteDamage(absl::Status status);
+
+  Config& config_;
+  const RunParts& parts_;
+  Host& host_;
+  RunHistory& history_;
+  base::FileSystem& fs_;
+  MemberStorage& storage_;
+  DamageReport& damage_;
+  const DataDir dir_;
+  const bool has_force_flag_;
+
+  std::unique_ptr<base::File> lock_;
+  StartFacts facts_;
+  std::optional<membership::Release> taken_over_;
+  std::optional<FailoverRecord> planned_failover_;
+  std::optional<joining::Admission> new_place_;
+  bool restarted_ = false;
+  bool listens_for_clients_ = false;
+  joining::LogRateLimiter log_limiter_{host_.clock()};
+};
+
+}  // namespace etcdd::server

@@ -17,10 +17,12 @@ add_subdirectory(apply)
 # consensus
 add_subdirectory(consensus)
 add_subdirectory(start)
+add_subdirectory(datadir)
 add_subdirectory(images)
 
 # member
 add_subdirectory(upkeep)
+add_subdirectory(health)
 add_subdirectory(member)
 add_subdirectory(concurrency)
 
@@ -52,5 +54,6 @@ add_subdirectory(http/console)
 
 # daemon
 add_subdirectory(process)
+add_subdirectory(health/process)
 add_subdirectory(daemon)
 add_subdirectory(proxy)

@@ -15,6 +15,7 @@ etcdd_library(
     shared_settings.cc
     unit_advice.cc
     yaml_value.cc
+    settings_files.cc
   HEADERS
     command_flags.h
     config_file.h
@@ -24,6 +25,7 @@ etcdd_library(
     nearest_key.h
     old_flags.h
     secret_files.h
+    settings_files.h
     shared_settings.h
     unit_advice.h
     yaml_value.h
@@ -37,7 +39,9 @@ etcdd_library(
     etcdd_config
   PRIVATE_DEPENDS
     CLI11::CLI11
+    etcdd_auth
     etcdd_objects
+    etcdd_tls
     yaml-cpp)
 
 etcdd_binary(

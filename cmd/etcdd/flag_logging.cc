@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -29,9 +30,12 @@ absl::StatusOr<base::LogLevel> ParseLogLevel(const std::string& text) {
   return Invalid(absl::StrCat("unrecognized level: \"", text, "\""));
 }
 
+bool IsStandardStream(const std::string& output) {
+  return output == "default" || output == "stderr" || output == "stdout";
+}
+
 bool IsFile(const std::string& output) {
-  return output != "default" && output != "stderr" && output != "stdout" &&
-         output != "systemd/journal" && output != "/dev/null";
+  return !IsStandardStream(output) && output != "systemd/journal";
 }
 
 // --log-rotation-config-json: {"maxsize": megabytes, "maxage": days, "maxbackups": files, ...}.
@@ -55,10 +59,11 @@ absl::StatusOr<base::LogRotation> ParseRotation(const std::string& text) {
   for (const auto& [key, value] : numbers) {
     const auto found = object.find(key);
     if (found == object.end()) continue;
-    if (!found->is_number_integer() || *found < 0 || *found > kNumberMax) {
+    if (!found->is_number_integer()) {
       return Invalid(absl::StrCat("invalid log rotation config: ", key, " is no count"));
     }
-    *value = found->get<int64_t>();
+    // etcd starts with any number, and takes -1 for no limit of age or count.
+    *value = std::clamp<int64_t>(found->get<int64_t>(), 0, kNumberMax);
   }
   for (const auto& [key, value] : switches) {
     const auto found = object.find(key);
@@ -87,15 +92,18 @@ absl::Status FillLogging(const FlagValues& values, server::Config* config) {
   ETCDD_ASSIGN_OR_RETURN(config->log_level, ParseLogLevel(values.Text("log-level")));
   config->log_outputs.clear();
   for (const auto& item : absl::StrSplit(values.Text("log-outputs"), ',')) {
-    config->log_outputs.emplace_back(absl::StripAsciiWhitespace(item));
-    if (config->log_outputs.back().empty()) return Invalid("--log-outputs: an output is empty");
+    std::string& output = config->log_outputs.emplace_back(absl::StripAsciiWhitespace(item));
+    if (output.starts_with("file:///")) output.erase(0, sizeof("file://") - 1);
+    if (output.empty()) return Invalid("--log-outputs: an output is empty");
   }
   const std::vector<std::string>& outputs = config->log_outputs;
   if (outputs.size() > 1 && std::find(outputs.begin(), outputs.end(), "default") != outputs.end()) {
     return Invalid("multi logoutput for \"default\" is not supported yet");
   }
   if (!values.Bool("enable-log-rotation")) return absl::OkStatus();
-  if (outputs.size() != 1 || !IsFile(outputs.front())) {
+  const std::set<std::string> distinct(outputs.begin(), outputs.end());
+  if (std::ranges::count_if(distinct, IsFile) > 1 ||
+      (outputs.size() == 1 && IsStandardStream(outputs.front()))) {
     return Invalid(
         "--log-outputs requires a single file path when --log-rotate-config-json is defined");
   }

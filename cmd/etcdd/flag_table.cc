@@ -217,7 +217,7 @@ constexpr FlagRow kFlags[] = {
      "log level: debug, info, warn, error, panic or fatal"},
     {"log-format", T::kString, "json", "", G::kLogging, S::kWorks, "log format: json or console"},
     {"enable-log-rotation", T::kBool, "false", "", G::kLogging, S::kWorks,
-     "rotate the log file; --log-outputs must name one file"},
+     "rotate the log file; one of --log-outputs must be a file"},
     {"log-rotation-config-json", T::kString, kLogRotation, "", G::kLogging, S::kWorks,
      "log rotation: maxsize in megabytes, maxage in days, maxbackups in files"},
     {"listen-metrics-urls", T::kUrls, "", "", G::kMonitoring, S::kWorks,
@@ -261,7 +261,7 @@ constexpr FlagRow kFlags[] = {
     {"leader-priority", T::kUint, "0", "", G::kOwn, S::kWorks,
      "leadership moves to the healthy voter with the highest priority; any voter can be elected"},
     {"standby", T::kBool, "false", "", G::kOwn, S::kWorks,
-     "stay a learner, for a manual failover with --force-new-cluster; needs "
+     "stay a learner, for a manual failover with `etcddutl failover`; needs "
      "--initial-cluster-state=auto"},
     {"backup-url", T::kString, "", "", G::kOwn, S::kWorks,
      "enable continuous backup, for point-in-time recovery, to file:///PATH or s3://BUCKET/PREFIX; "

@@ -16,10 +16,12 @@
 #include "cmd/etcdd/config_file.h"
 #include "cmd/etcdd/old_flags.h"
 #include "cmd/etcdd/secret_files.h"
+#include "cmd/etcdd/settings_files.h"
 #include "cmd/etcdd/unit_advice.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/check.h"
 #include "server/base/log/journal.h"
+#include "server/base/log/log_outputs.h"
 #include "server/base/log/log_queue.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/typed_text.h"
@@ -346,7 +348,8 @@ void Conclude(const std::vector<std::string>& arguments,
     status = absl::InvalidArgumentError(Quoted(words.front()) + " is not a valid flag");
   }
   std::vector<std::string> client_allowed_cns;
-  if (const std::string path = ConfigPath(values, environment); !path.empty()) {
+  const std::string path = ConfigPath(values, environment);
+  if (!path.empty()) {
     parsed->notices.clear();  // they are about flags, which do not count
     absl::StatusOr<ConfigFile> read = ReadConfigFile(path);
     if (status.ok()) status = read.status();
@@ -391,6 +394,9 @@ void Conclude(const std::vector<std::string>& arguments,
   parsed->run = true;
   parsed->config = *std::move(config);
   parsed->config.client_tls.allowed_cns = std::move(client_allowed_cns);
+  if (reads_secrets) {
+    parsed->config.read_settings_files = SettingsFilesReader(path, values, parsed->config);
+  }
   AddGivenNotices(values, parsed->config, &parsed->notices);
   AddRunning(arguments, &parsed->notices);
   if (values.Text("data-dir").empty()) {
@@ -437,10 +443,7 @@ bool Report(const ParsedFlags& parsed) {
   const server::Config& config = parsed.config;
   base::SetLogLevel(config.log_level);
   base::SetLogFormat(config.log_format);
-  const absl::Status opened =
-      config.log_rotation.has_value()
-          ? base::SetRotatingLogOutput(config.log_outputs.front(), *config.log_rotation)
-          : base::SetLogOutputs(config.log_outputs);
+  const absl::Status opened = base::SetLogOutputs(config.log_outputs, config.log_rotation);
   if (!opened.ok()) ETCDD_LOG(kFatal, "cannot write the log", {base::LogField(opened)});
   if (parsed.run) base::StartLogQueues();
   std::fputs(parsed.standard_output.c_str(), stdout);

@@ -24,6 +24,9 @@ absl::Status AddSecrets(const FlagValues& values, const std::string& root_passwo
                         const std::string& root_password_file, server::Config* config,
                         std::vector<Notice>* notices);
 
+// The secret in a --join-secret-file.
+absl::StatusOr<std::string> ReadJoinSecret(const std::string& path);
+
 // The secrets in a --peer-tls-secret-file. Errors name the flag, the file and the cause.
 absl::StatusOr<std::vector<std::string>> ReadPeerSecrets(const std::string& path);
 

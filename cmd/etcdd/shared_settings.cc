@@ -23,7 +23,7 @@ constexpr auto kMayDiffer = std::to_array<std::string_view>(
      "leader-priority",
      // Its machine.
      "io-threads", "memory-",
-     // They count at one start. server/daemon/settings_report.h adds what a rejoin needs.
+     // They count at one start. server/health/process/settings_report.h adds what a rejoin needs.
      "version", "initial-cluster", "initial-cluster-", "join-secret-file", "discovery-",
      "force-new-cluster", "force-new-cluster-", "take-over-etcd-data",
      "experimental-join-etcd-cluster",

@@ -4,18 +4,18 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "server/backup/replace_member.h"
 #include "server/base/disk/directories.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/config/aside_dir.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
+#include "server/datadir/aside_dir.h"
+#include "server/datadir/file_names.h"
 
 namespace etcdd::backup {
 namespace {
 
-constexpr char kDraftName[] = "draft";
+using server::kDraftName;
 
 bool HasUsualWalDir(const server::DataDir& dir) {
   return base::WithoutLastSlashes(dir.WalDir()) == server::DataDir(dir.root()).WalDir();
@@ -25,8 +25,8 @@ bool HasUsualWalDir(const server::DataDir& dir) {
 // owner file. Old files that are being set aside lie beside the mark too.
 bool IsUnfinished(base::FileSystem& fs, const server::DataDir& dir) {
   return fs.Exists(server::UnfinishedMarkPath(dir)) &&
-         !fs.Exists(base::JoinPath(dir.SnapDir(), "etcdd.owner")) &&
-         !fs.Exists(server::AsideDir(fs, dir, kReplacedDraftName));
+         !fs.Exists(base::JoinPath(dir.SnapDir(), server::kOwnerFileName)) &&
+         !fs.Exists(server::AsideDir(fs, dir, server::kReplacedDraftName));
 }
 
 // The error says what is in the way in `dir`, which is part of `target`.

@@ -19,9 +19,11 @@ absl::Status ClearBucket(const mvcc::View& view, Bucket bucket, mvcc::Batch& bat
 
 }  // namespace
 
-raft::ConfState VotersOf(const std::vector<membership::Member>& members) {
+raft::ConfState ConfStateOf(const std::vector<membership::Member>& members) {
   raft::ConfState state;
-  for (const membership::Member& member : members) state.voters.push_back(member.id);
+  for (const membership::Member& member : members) {
+    (member.is_learner ? state.learners : state.voters).push_back(member.id);
+  }
   return state;
 }
 
@@ -35,8 +37,9 @@ absl::Status ReplaceMembers(const mvcc::View& view, const std::vector<membership
   status = view.Get(Bucket::kCluster, "downgrade").status();
   if (status.ok()) cluster.SetDowngrade({}, batch);
   if (!status.ok() && !absl::IsNotFound(status)) return status;
+  const raft::ConfState state = ConfStateOf(members);
   batch.Put(Bucket::kMeta, server::kConfStateKey,
-            membership::ConfStateToJson(VotersOf(members).voters, {}));
+            membership::ConfStateToJson(state.voters, state.learners));
   return absl::OkStatus();
 }
 

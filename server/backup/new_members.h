@@ -12,7 +12,7 @@
 
 namespace etcdd::backup {
 
-raft::ConfState VotersOf(const std::vector<membership::Member>& members);
+raft::ConfState ConfStateOf(const std::vector<membership::Member>& members);
 
 // Into `batch`, what `view` has of others is removed, and a downgrade is cancelled.
 absl::Status ReplaceMembers(const mvcc::View& view, const std::vector<membership::Member>& members,

@@ -1,5 +1,7 @@
 #include "server/backup/restore.h"
 
+#include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -45,6 +47,35 @@ server::BootstrapOptions NewCluster(const RestoreOptions& options, mvcc::Feature
   return bootstrap;
 }
 
+// Returns the members of the new cluster with their ids and roles, and puts them into `bootstrap`.
+absl::StatusOr<std::vector<Member>> ChooseMembers(const RestoreOptions& options,
+                                                  const mvcc::View& backup,
+                                                  server::BootstrapOptions* bootstrap) {
+  if (!options.choose_members) return server::InitialMembers(*bootstrap);
+  membership::Cluster source(options.source_cluster_id, 0);
+  ETCDD_RETURN_IF_ERROR(source.Restore(backup));
+  ETCDD_ASSIGN_OR_RETURN(std::vector<Member> chosen,
+                         options.choose_members(source, options.is_newest));
+  std::set<std::string> learners;
+  bootstrap->others.clear();
+  for (Member& member : chosen) {
+    if (member.is_learner) learners.insert(member.name);
+    std::ranges::sort(member.peer_urls);
+    if (member.HasAnyOf(options.peer_urls)) {
+      bootstrap->name = member.name;
+    } else {
+      bootstrap->others.push_back({0, member.name, member.peer_urls, {}});
+    }
+  }
+  // Members that disagree on who votes get different ids, and never form one cluster.
+  for (const std::string& name : learners) {
+    absl::StrAppend(&bootstrap->cluster_token, "/learner-", name);
+  }
+  std::vector<Member> members = server::InitialMembers(*bootstrap);
+  for (Member& member : members) member.is_learner = learners.contains(member.name);
+  return members;
+}
+
 // The new cluster takes the place of the one that the backup is from.
 absl::Status RewriteBackend(const RestoreOptions& options, const std::vector<Member>& members,
                             mvcc::Backend& backend) {
@@ -85,10 +116,10 @@ absl::Status MakeLog(const Offline& offline, const server::BootstrapOptions& boo
                      const std::vector<Member>& members, const std::string& snap_dir) {
   snap::Membership document;
   for (const Member& member : members) {
-    document.members.push_back({member.id, member.peer_urls, false, member.name, {}});
+    document.members.push_back({member.id, member.peer_urls, member.is_learner, member.name, {}});
   }
   const uint64_t index = members.size();
-  const std::string conf_state = raft::EncodeConfState(VotersOf(members));
+  const std::string conf_state = raft::EncodeConfState(ConfStateOf(members));
   snap::Snapshotter snapshotter(*offline.fs, *offline.clock, snap_dir);
   ETCDD_RETURN_IF_ERROR(
       snapshotter.Save({{kFirstTerm, index}, conf_state, snap::MembershipJson(document)}));
@@ -122,7 +153,7 @@ absl::Status RestoreWith(
     ETCDD_ASSIGN_OR_RETURN(const mvcc::FeatureLevel level,
                            mvcc::ReadFeatureLevel(*backend.NewView()));
     bootstrap = NewCluster(options, level, draft.dir().WalDir(), *offline.clock);
-    members = server::InitialMembers(bootstrap);
+    ETCDD_ASSIGN_OR_RETURN(members, ChooseMembers(options, *backend.NewView(), &bootstrap));
     return RewriteBackend(options, members, backend);
   };
   absl::Status status = make_backend(draft.BackendDir(), make_member);

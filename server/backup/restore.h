@@ -5,13 +5,16 @@
 // etcd derives for them. Each member of the new cluster is made from the same backup.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "server/backup/offline.h"
 #include "server/config/data_dir.h"
+#include "server/membership/cluster.h"
 #include "server/membership/member.h"
 
 namespace etcdd::backup {
@@ -27,6 +30,16 @@ struct RestoreOptions {
   std::string cluster_token;
   // Not 0: no id is derived, `others` have theirs, and they join this member with empty logs.
   uint64_t member_id = 0;
+
+  // If set, it gets the backup's cluster and returns all new members in place of `name` and
+  // `others`. One of them has `peer_urls`. They may include learners.
+  std::function<absl::StatusOr<std::vector<membership::Member>>(const membership::Cluster&,
+                                                                bool is_newest)>
+      choose_members;
+  // Only an archive tells these two: the id of the backup's cluster, and that no later state of it
+  // is known.
+  uint64_t source_cluster_id = 0;
+  bool is_newest = false;
 
   // Raises the store's revision by this, so that no client sees a revision twice that it has seen
   // in the time behind the backup; and gives up the history up to there. 0: off.

@@ -1,45 +1,39 @@
+# The machine under a start. `etcddutl failover` uses it too.
+etcdd_library(
+  NAME etcdd_host
+  SOURCES archive_start.cc host.cc memory.cc probe_server.cc threads.cc tls.cc
+  HEADERS archive_start.h host.h memory.h probe_server.h threads.h tls.h
+  DEPENDS etcdd_http etcdd_lifecycle etcdd_net etcdd_process etcdd_transport
+  PRIVATE_DEPENDS etcdd_replay)
+
 etcdd_library(
   NAME etcdd_daemon
   SOURCES
-    archive_start.cc
     backup.cc
     clients.cc
     daemon.cc
     directory_watch.cc
     disk_space.cc
-    host.cc
-    memory.cc
-    probe_server.cc
     root_user.cc
-    settings_report.cc
     start_line.cc
     take_over.cc
-    threads.cc
-    tls.cc
     tracing.cc
     upkeep.cc
-    vitals.cc
     audit_log.cc
+    space_wait.cc
   HEADERS
-    archive_start.h
     backup.h
     audit_log.h
     clients.h
     daemon.h
     directory_watch.h
     disk_space.h
-    host.h
-    memory.h
-    probe_server.h
     root_user.h
-    settings_report.h
+    space_wait.h
     start_line.h
     take_over.h
-    threads.h
-    tls.h
     tracing.h
     upkeep.h
-    vitals.h
   DEPENDS
     absl::status
     etcdd_config
@@ -49,6 +43,8 @@ etcdd_library(
     etcdd_console
     etcdd_discovery
     etcdd_repair
+    etcdd_process_health
+    etcdd_host
     etcdd_http
     etcdd_lifecycle
     etcdd_member

@@ -28,23 +28,42 @@ void DiscountTornUpload(objects::ObjectStore& store, archive::Timeline& timeline
   if (absl::IsDataLoss(archive::ReadLog(store, logs.back()).status())) logs.back().stored_bytes = 0;
 }
 
+ArchivedHistory HistoryIn(const archive::Catalog& catalog, const FailoverRecord& member) {
+  ArchivedHistory history;
+  for (const archive::Timeline& timeline : catalog.timelines) {
+    const uint64_t id = timeline.BootstrapId();
+    const bool both_known = id != 0 && member.bootstrap_id != 0;
+    if (timeline.id.cluster_id != member.cluster_id || (both_known && id != member.bootstrap_id))
+      continue;
+    history.timeline = timeline.id.Name();
+    history.index = timeline.newest.index;
+    history.revision = timeline.newest.revision;
+    for (const archive::Origin& child : catalog.origins) {
+      if (both_known && child.parent == timeline.id && child.bootstrap_id != id &&
+          child.reason == archive::Origin::Reason::kForced) {
+        history.forced_timeline = child.timeline.Name();
+      }
+    }
+  }
+  return history;
+}
+
 }  // namespace
 
-absl::StatusOr<int64_t> ArchivedRevision(DaemonHost& host, const BackupConfig& config,
-                                         uint64_t cluster_id) {
-  if (config.url.empty()) return 0;
-  const auto read = [config, cluster_id]() -> absl::StatusOr<int64_t> {
+absl::StatusOr<ArchivedHistory> ReadArchivedHistory(DaemonHost& host, const BackupConfig& config,
+                                                    const FailoverRecord& member) {
+  if (config.url.empty()) return ArchivedHistory();
+  const auto read = [config, member]() -> absl::StatusOr<ArchivedHistory> {
     ETCDD_ASSIGN_OR_RETURN(const auto store, OpenWithoutRetries(config));
     ETCDD_ASSIGN_OR_RETURN(const archive::Catalog catalog, archive::ReadCatalog(*store));
-    int64_t newest = 0;
-    for (const archive::Timeline& timeline : catalog.timelines) {
-      if (timeline.id.cluster_id == cluster_id) newest = timeline.newest.revision;
-    }
-    return newest;
+    return HistoryIn(catalog, member);
   };
   const absl::Duration end = host.clock().Monotonic() + kArchiveWaitBeforeForcing;
-  return os::DetachedCall<absl::StatusOr<int64_t>>(read).AwaitWhile(
+  auto history = os::DetachedCall<absl::StatusOr<ArchivedHistory>>(read).AwaitWhile(
       [&] { return host.Wait(absl::Milliseconds(1)) && host.clock().Monotonic() < end; });
+  if (!absl::IsCancelled(history.status())) return history;
+  return absl::DeadlineExceededError("no answer within " +
+                                     absl::FormatDuration(kArchiveWaitBeforeForcing));
 }
 
 absl::Status ReadArchive(DaemonHost& host, const BackupConfig& config) {

@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "server/config/config.h"
 #include "server/daemon/host.h"
+#include "server/lifecycle/failover/failover.h"
 #include "server/start/bootstrap.h"
 
 namespace etcdd::server {
@@ -17,11 +18,11 @@ namespace etcdd::server {
 // As joining::View::archive.
 absl::Status ReadArchive(DaemonHost& host, const BackupConfig& config);
 
-// As MemberRun::Parts::archived_revision. It gives up soon: the archive may be lost too.
-absl::StatusOr<int64_t> ArchivedRevision(DaemonHost& host, const BackupConfig& config,
-                                         uint64_t cluster_id);
+// An ArchiveReader. It gives up soon: the archive may be lost with the old site.
+absl::StatusOr<ArchivedHistory> ReadArchivedHistory(DaemonHost& host, const BackupConfig& config,
+                                                    const FailoverRecord& member);
 
-// As MemberRun::Parts::restore: the newest state, with a raised revision. `memory_limit_bytes` 0:
+// As RunParts::restore: the newest state, with a raised revision. `memory_limit_bytes` 0:
 // there is no limit.
 absl::Status RestoreArchive(DaemonHost& host, const Config& config, const BootstrapOptions& cluster,
                             uint64_t memory_limit_bytes);

@@ -8,15 +8,16 @@
 #include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
 #include "server/backup/objects/encrypted_store.h"
+#include "server/backup/objects/store_url.h"
 #include "server/backup/replay/read_chain.h"
 #include "server/backup/replay/verify.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/threads.h"
+#include "server/health/member/overview.h"
 #include "server/lifecycle/member_run.h"
 #include "server/member/local_member.h"
-#include "server/member/status/overview.h"
 #include "server/os/detached.h"
 #include "server/process/system.h"
 
@@ -108,11 +109,12 @@ void DaemonBackup::Start(MemberRun* run) {
   bulk_->Post([this] { scratch_fs_->RemoveTree(scratch_dir_).IgnoreError(); });
   source_.emplace(server_, archive::WalFiles{parts_.fs, dir.WalDir(), shipping_.get()},
                   absl::bind_front(&MemberRun::KeepWalFrom, run));
-  archiver_.emplace(archive::Context{
-      MakeOptions(), parts_.loop, shipping_.get(), chores_.get(), bulk_.get(), parts_.background,
-      parts_.clock, parts_.random, store_.get(), &*source_,
-      absl::bind_front(&DaemonBackup::Prove, this), std::move(directory), checks_.get(),
-      [this] { return Peers(); }, [this] { return CheckKeyFile(); }});
+  archiver_.emplace(
+      archive::Context{MakeOptions(), parts_.loop, shipping_.get(), chores_.get(), bulk_.get(),
+                       parts_.background, parts_.clock, parts_.random, store_.get(), &*source_,
+                       absl::bind_front(&DaemonBackup::Prove, this), std::move(directory),
+                       checks_.get(), [this] { return Peers(); }, [this] { return CheckKeyFile(); },
+                       [this] { return FindPlacement(); }});
   archive::AddMetrics([this] { return status().value_or(archive::Status()); }, parts_.metrics);
 }
 
@@ -142,14 +144,9 @@ std::vector<archive::Peer> DaemonBackup::Peers() const {
     if (member.id == server_->identity().member_id) continue;
     archive::Peer& peer = peers.emplace_back();
     peer.name = member.name;
-    for (const v1::MemberOverview& told : overview_->last().members()) {
-      if (told.id() != member.id || !told.has_vitals()) continue;
-      const v1::BackupVitals& backup = told.vitals().backup();
-      peer.base = backup.base();
-      if (backup.retention_ms() > 0 || !told.vitals().has_backup()) {
-        peer.retention = absl::Milliseconds(backup.retention_ms());
-      }
-    }
+    const MemberFacts& facts = overview_->facts().Of(member.id);
+    peer.base = facts.newest_base_backup;
+    peer.retention = facts.backup_retention;
   }
   return peers;
 }
@@ -164,6 +161,20 @@ absl::Status DaemonBackup::CheckKeyFile() const {
       absl::StrCat(path,
                    " does not hold the key with which this member encrypts the backup. Put that "
                    "key back; to change the key, give all members a new --backup-url"));
+}
+
+archive::Placement DaemonBackup::FindPlacement() const {
+  const Config& config = *parts_.config;
+  const auto url = objects::ParseStoreUrl(config.backup.url);
+  if (!url.ok() || url->kind != objects::StoreUrl::Kind::kDirectory)
+    return archive::Placement::kApart;
+  // The archive may be on a mount that hangs.
+  const os::DetachedCall<absl::StatusOr<archive::Placement>> call(
+      [path = url->path, dir = DataDir(config.data_dir, config.wal_dir)] {
+        return std::max(archive::PlacementOf(path, dir.root()),
+                        archive::PlacementOf(path, dir.WalDir()));
+      });
+  return call.AwaitWhile([this] { return !is_closed_; }).value_or(archive::Placement::kApart);
 }
 
 std::optional<archive::Status> DaemonBackup::status() const {
@@ -181,7 +192,6 @@ archive::Options DaemonBackup::MakeOptions() const {
   options.backlog_bytes_max = config.backlog_bytes_max;
   options.is_encrypted = !config.key_file.empty();
   options.forced_new_cluster = parts_.config->force_new_cluster;
-  options.forced_bump = static_cast<int64_t>(parts_.config->force_bump_revisions);
   options.restore_timeline = config.restore_timeline;
   options.earlier_run = {source_->last_log_index(), server_->raft_term(), log_written_};
   // A file exists about three times while it is shipped or merged, and both happen at once.
@@ -196,7 +206,8 @@ absl::StatusOr<archive::Tested> DaemonBackup::Prove(const archive::Timeline& tim
                                                     const std::atomic<bool>& cancelled) const {
   const std::string parent = ParentOf(scratch_dir_);
   ETCDD_RETURN_IF_ERROR(scratch_fs_->CreateDirs(parent));
-  ETCDD_RETURN_IF_ERROR(CheckScratchSpace(parent, chain.base.bytes));
+  // This is a lower bound. `progress` watches the disk while the test runs.
+  ETCDD_RETURN_IF_ERROR(CheckScratchSpace(parent, chain.base.stored_bytes));
   replay::ReplayOptions place;
   place.store = store_.get();
   place.fs = scratch_fs_.get();

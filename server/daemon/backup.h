@@ -68,6 +68,7 @@ class DaemonBackup {
   archive::Options MakeOptions() const;
   std::vector<archive::Peer> Peers() const;
   absl::Status CheckKeyFile() const;
+  archive::Placement FindPlacement() const;
   // These run on the thread for proofs.
   absl::StatusOr<archive::Tested> Prove(const archive::Timeline& timeline,
                                         const archive::Chain& chain,

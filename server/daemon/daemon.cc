@@ -24,7 +24,6 @@
 #include "server/base/status_macros.h"
 #include "server/base/strand.h"
 #include "server/config/data_dir.h"
-#include "server/config/own_dir.h"
 #include "server/daemon/archive_start.h"
 #include "server/daemon/audit_log.h"
 #include "server/daemon/backup.h"
@@ -35,22 +34,25 @@
 #include "server/daemon/memory.h"
 #include "server/daemon/probe_server.h"
 #include "server/daemon/root_user.h"
-#include "server/daemon/settings_report.h"
+#include "server/daemon/space_wait.h"
 #include "server/daemon/start_line.h"
 #include "server/daemon/take_over.h"
 #include "server/daemon/threads.h"
 #include "server/daemon/tracing.h"
 #include "server/daemon/upkeep.h"
-#include "server/daemon/vitals.h"
+#include "server/datadir/own_dir.h"
 #include "server/discovery/discovery.h"
-#include "server/lifecycle/disk_loss.h"
+#include "server/health/member/overview.h"
+#include "server/health/process/backup_report.h"
+#include "server/health/process/disk_loss.h"
+#include "server/health/process/settings_report.h"
+#include "server/health/process/settings_watch.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/repair.h"
 #include "server/lifecycle/restart_loop.h"
 #include "server/member/cluster/leader_priority.h"
 #include "server/member/etcd_server.h"
-#include "server/member/status/overview.h"
 #include "server/metrics/server_metrics.h"
 #include "server/net/event_loop.h"
 #include "server/os/process_metrics.h"
@@ -70,6 +72,8 @@ constexpr int kDirectoryLost = -1;
 constexpr int kDirectoryLostExitCode = 78;
 // Whoever exchanges a directory may need several commands for it.
 constexpr absl::Duration kNewDirectoryDelay = absl::Seconds(1);
+// A backend that only loads a snapshot writes past its memtables, and serves no reads.
+constexpr mvcc::BackendMemory kLoadingMemory{1 << 20, 1 << 20};
 
 // Has the process stop, with no repair, unless `lost` is OK.
 void StopIfLost(const absl::Status& lost, int* stop_signal) {
@@ -87,8 +91,8 @@ void StopIfLost(const absl::Status& lost, int* stop_signal) {
 class Daemon {
  public:
   // `stop_signal` gets the signal that asks the process to stop.
-  Daemon(const Config& config, std::shared_ptr<base::HeldPaths> held, const RepairCounts& repairs,
-         RunHistory* history, int* stop_signal)
+  Daemon(const Config& config, std::shared_ptr<base::HeldPaths> held, RunHistory* history,
+         int* stop_signal)
       : config_(config),
         dir_(config.data_dir, config.wal_dir),
         held_(std::move(held)),
@@ -99,7 +103,7 @@ class Daemon {
         "When this process started without data and replaced its member; 0: it has not.", {},
         [history] { return static_cast<double>(absl::ToUnixSeconds(history->replaced_at)); });
     for (const auto& [name, count] :
-         {std::pair("storage", repairs.storage), std::pair("log", repairs.log)}) {
+         {std::pair("storage", history->storage_repairs), std::pair("log", history->log_repairs)}) {
       metrics_
           .AddCounter("etcdd_healed_total",
                       "How often files were found damaged and replaced with the others' help.",
@@ -108,37 +112,32 @@ class Daemon {
     }
   }
 
-  // Returns the exit code.
-  int Run() {
-    absl::Status opened = Open();
-    if (!opened.ok()) {
-      StopIfLost(held_->Check(), &stop_signal_);
-      access_refused_ = IsAccessRefused(opened);
-      if (access_refused_) opened = WithOwnerAdvice(opened, dir_);
-      if (server_ != nullptr) Close();
-      if (stop_signal_ != 0) return 0;
-      if (IsRestart(opened)) {
-        ETCDD_LOG(kWarn, "this member restarts", {base::LogField(opened)});
-        failure_ = opened;
-        return 0;
-      }
-      if (damage().has_value()) return 1;
-      ETCDD_LOG(kFatal, "discovery failed", {base::LogField(opened)});
-      return 1;
-    }
+  RunEnd Run() {
+    if (const absl::Status opened = Open(); !opened.ok()) return EndFailedStart(opened);
     Serve();
     // The watch may not have seen a loss yet. Close writes, and a failure would lead to a repair.
     StopIfLost(held_->Check(), &stop_signal_);
     Close();
-    return failure_.ok() || restarts() ? 0 : 1;
-  }
-  bool restarts() const { return IsRestart(failure_); }
-  // Why this member ended, if its files were found damaged.
-  std::optional<repair::Damage> damage() const {
-    return run_.has_value() && !access_refused_ ? run_->damage() : std::nullopt;
+    return {failure_, run_->damage()};
   }
 
  private:
+  RunEnd EndFailedStart(const absl::Status& error) {
+    StopIfLost(held_->Check(), &stop_signal_);
+    const bool access_refused = IsAccessRefused(error);
+    // After a failed take-over, the operator may want to start etcd again.
+    RunEnd end{access_refused ? WithOwnerAdvice(error, dir_) : error, {}, take_over_failed_};
+    if (server_ != nullptr) Close();
+    if (stop_signal_ != 0) return {};
+    if (run_.has_value() && !access_refused) end.damage = run_->damage();
+    if (IsRestart(error)) {
+      ETCDD_LOG(kWarn, "this member restarts", {base::LogField(error)});
+    } else if (!end.damage.has_value() && (end.is_final || !IsDiskFull(error))) {
+      ETCDD_LOG(kFatal, "discovery failed", {base::LogField(end.status)});
+    }
+    return end;
+  }
+
   absl::Status Open() {
     LogStartLine(config_, dir_);
     memory_.Log();
@@ -148,14 +147,13 @@ class Daemon {
     ETCDD_RETURN_IF_ERROR(backup_.Open());
     ETCDD_RETURN_IF_ERROR(backup::FinishTakeOver(*fs_, dir_));
     ShareHeapWith(*background_);  // it loads images; this thread becomes the loop's
-    ETCDD_RETURN_IF_ERROR(run_.emplace(&config_, RunParts()).Open());
+    ETCDD_RETURN_IF_ERROR(run_.emplace(&config_, PartsOfRun()).Open());
     server_ = run_->server();
     OpenServices();
     ETCDD_RETURN_IF_ERROR(
         audit_log_.Open(config_.audit_log, fs_.get(), server_, dispatcher_.get()));
     // BOOT-060: nobody is served before.
-    const bool check =
-        run_->restarted() && !run_->is_isolated() && config_.features.initial_corrupt_check;
+    const bool check = run_->restarted() && config_.features.initial_corrupt_check;
     return check ? CheckAtStart() : absl::OkStatus();
   }
 
@@ -168,8 +166,8 @@ class Daemon {
     return *checked;
   }
 
-  MemberRun::Parts RunParts() {
-    MemberRun::Parts parts;
+  RunParts PartsOfRun() {
+    RunParts parts;
     parts.host = &host_;
     parts.history = history_;
     parts.server = ServerParts();
@@ -177,18 +175,22 @@ class Daemon {
     parts.memory = memory_.budget();
     parts.open_backend = [this](const std::string& path) {
       const MemoryBudget memory = memory_.budget();
+      const auto quota = static_cast<uint64_t>(std::max<int64_t>(config_.quota_backend_bytes, 0));
       return mvcc::OpenRocksBackend(path, {memory.block_cache_bytes, memory.write_buffer_bytes},
-                                    held_);
+                                    held_, quota);
     };
-    parts.receive_state = [this](snap::DbFiles& files, const raft::Snapshot& snapshot) {
-      return backup::ReceiveState(*fs_, dir_.SnapDir(), files, snapshot);
+    parts.receive_state = [](InstallOptions options, const raft::Snapshot& snapshot) {
+      options.free_bytes = DiskFreeBytes;
+      return backup::ReceiveState(std::move(options), snapshot);
     };
     parts.take_over = [this, open_backend = parts.open_backend] {
-      return TakeOverDataDir(host_, config_, open_backend, &probes_);
+      auto release = TakeOverDataDir(host_, config_, open_backend, &probes_);
+      take_over_failed_ = !release.ok();
+      return release;
     };
     parts.read_archive = [this] { return ReadArchive(host_, config_.backup); };
-    parts.archived_revision = [this](uint64_t cluster_id) {
-      return ArchivedRevision(host_, config_.backup, cluster_id);
+    parts.read_archived_history = [this](const FailoverRecord& member) {
+      return ReadArchivedHistory(host_, config_.backup, member);
     };
     parts.restore = [this](const BootstrapOptions& cluster) {
       return RestoreArchive(host_, config_, cluster, memory_.budget().limit_bytes);
@@ -234,6 +236,10 @@ class Daemon {
     parts.process_bytes = [this] { return AnonymousBytes(*fs_); };
     parts.disk_free_bytes = [this] { return wal_space_.free_bytes(); };
     parts.database_free_bytes = [this] { return data_space_.free_bytes(); };
+    parts.measure_disks = [this] {
+      wal_space_.Measure();
+      data_space_.Measure();
+    };
     parts.on_fatal = [this](const absl::Status& status) {
       failure_ = status;
       loop_.Stop();
@@ -261,37 +267,41 @@ class Daemon {
     memory_.AddMetrics(server_, &metrics_);
     Maintenance* const maintenance = &server_->maintenance();
     auto_compactor_ = NewAutoCompactor(config_, server_, maintenance);
-    corruption_checker_ = NewCorruptionChecker(config_, server_, maintenance, &server_->members(),
-                                               host_.peer_client());
+    corruption_checker_ = NewCorruptionChecker(config_, server_, maintenance, host_.peer_client());
   }
 
   void AddVitals(v1::Vitals* vitals) {
     vitals->set_memory_bytes(AnonymousBytes(*fs_));
     vitals->set_memory_limit_bytes(memory_.budget().limit_bytes);
-    if (const auto backup = backup_.status()) AddBackupVitals(*backup, vitals->mutable_backup());
     vitals->set_run_id(run_id_);
-    AddSettings(config_, *server_, vitals);
-    AddNotes(config_, *server_, history_->replaced_at, vitals);
+    const SettingsFiles& files = settings_watch_.Latest();
+    vitals->set_settings_time_ms(absl::ToUnixMillis(settings_watch_.read_at()));
+    AddSettings(config_, files, *server_, vitals);
+    AddNotes(config_, files, *server_, history_->replaced_at, vitals);
+    if (const auto backup = backup_.status()) ReportBackup(*backup, config_.backup, vitals);
     // Until then its list of members may be an old one.
     if (!server_->ready() || server_->stopped()) {
       *vitals->mutable_rejoin() = RejoinAnswer(v1::Rejoin::UNKNOWN, "it is starting or stopping");
       return;
     }
     AddAdmissions(server_, &server_->members(), &server_->versions(), vitals);
-    *vitals->mutable_rejoin() = disk_loss_.Forecast(server_->cluster(), vitals->bootstrap_id());
+    *vitals->mutable_rejoin() =
+        disk_loss_.Forecast(server_->cluster(), vitals->bootstrap_id(), files);
+    if (vitals->rejoin().answer() == v1::Rejoin::YES && !settings_watch_.IsRecent()) {
+      *vitals->mutable_rejoin() = RejoinAnswer(v1::Rejoin::UNKNOWN, kSettingsNotRead);
+    }
   }
 
   void Report(base::Conditions* out) {
     wal_space_.Report(/*spare_bytes=*/0, out);
-    // An image from the leader arrives beside the old storage.
-    data_space_.Report(server_->backend().SizeBytes(), out);
+    // An image from the leader is loaded beside the old storage. It brings no garbage.
+    data_space_.Report(server_->backend().SizeInUseBytes(), out);
     host_.Report(out);
     run_->Report(out);
     disk_loss_.Report(out);
-    ReportPeerPort(config_, *server_, out);
+    ReportSettings(config_, settings_watch_.Latest(), *server_, out);
     clients_.Report(out);
     audit_log_.Report(out);
-    if (const auto backup = backup_.status()) ReportBackup(*backup, out);
     if (config_.backup.is_read_only) {
       out->push_back({base::ConditionKind::kBackupBehind,
                       "this member has --backup-read-only, which is only for rehearsals"});
@@ -302,10 +312,8 @@ class Daemon {
     SignalWatcher signals(&loop_, [this](int number) { BeginStop(number); });
     wal_space_.Start();
     data_space_.Start();
-    if (!run_->is_isolated()) {
-      backup_.Start(&*run_);
-      host_.Serve(server_);
-    }
+    backup_.Start(&*run_);
+    host_.Serve(server_);
     for (const Url& url : config_.listen_peer_urls) {
       ETCDD_LOG(kInfo, "serving peer traffic", {{"address", url.ToString()}});
     }
@@ -414,7 +422,8 @@ class Daemon {
   ProbeServer probes_{&config_, system_clock_.get()};
   DaemonHost host_{
       {fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_, &probes_, io_threads_.get()}};
-  DiskLossForecast disk_loss_{&config_, host_.peer_client(), &clock_, &loop_, background_.get()};
+  DiskLossForecast disk_loss_{&config_, host_.peer_client(), &clock_};
+  SettingsWatch settings_watch_{&config_, &clock_, &loop_};
   DiskSpace wal_space_{&loop_, dir_.WalDir()};
   DiskSpace data_space_{&loop_, dir_.SnapDir()};
   DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};
@@ -428,12 +437,12 @@ class Daemon {
   DaemonBackup backup_{{&config_, &loop_, background_.get(), &clock_, random_.get(), fs_.get(),
                         &metrics_, &memory_}};
   DaemonAuditLog audit_log_;
-  bool access_refused_ = false;
+  bool take_over_failed_ = false;
   bool serving_ = false;
   absl::Status failure_;
 };
 
-absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const repair::Damage& damage,
+absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const Damage& damage,
                                         const std::shared_ptr<base::HeldPaths>& held,
                                         const base::Clock& clock, int* stop_signal) {
   const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem(held);
@@ -443,7 +452,12 @@ absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const repair::Dama
   probes.Show("this member checks its files");
   DaemonHost host({fs.get(), &clock, &loop, &metrics, stop_signal, &probes});
   const DirectoryWatch watch(&loop, held, [&] { StopIfLost(held->lost(), stop_signal); });
-  return repair::Repair(host, config, damage);
+  InstallOptions receiving;
+  receiving.open_backend = [&held](const std::string& path) {
+    return mvcc::OpenRocksBackend(path, kLoadingMemory, held);
+  };
+  receiving.free_bytes = DiskFreeBytes;
+  return repair::Repair(host, config, damage, std::move(receiving));
 }
 
 absl::StatusOr<std::shared_ptr<void>> StartFailpointsIfLinked() {
@@ -454,44 +468,51 @@ absl::StatusOr<std::shared_ptr<void>> StartFailpointsIfLinked() {
   return nullptr;
 }
 
-// Runs and repairs the member in the directory that its path leads to now. Returns the exit code.
-int RunInDirectory(const Config& config, RunHistory* history, int* stop_signal) {
-  const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
-  // Through all runs and repairs, so that none of them works in another directory.
-  const auto held = HoldDataDir(DataDir(config.data_dir, config.wal_dir));
-  int code = 0;
-  const absl::Status repaired = RunAndRepair(
-      *clock,
-      [&](const RepairCounts& repairs) -> std::optional<repair::Damage> {
-        code = 0;
-        while (*stop_signal == 0) {  // it may have come in the last moment of a repair
-          Daemon daemon(config, held, repairs, history, stop_signal);
-          code = daemon.Run();
-          if (!daemon.restarts()) return *stop_signal == 0 ? daemon.damage() : std::nullopt;
-        }
-        return std::nullopt;
-      },
-      [&](const repair::Damage& damage) {
-        history->is_waiting = config.initial_cluster.size() > 1;
-        return RepairFiles(config, damage, held, *clock, stop_signal);
-      });
-  if (repaired.ok()) return code;
-  StopIfLost(held->Check(), stop_signal);
-  if (*stop_signal != 0) return 0;
-  ETCDD_LOG(kFatal, "discovery failed", {base::LogField(repaired)});
-  return 1;
-}
+class DaemonProcess final : public MemberProcess {
+ public:
+  explicit DaemonProcess(const Config* config) : config_(*config) {}
 
-// Whether a volume has come late. Either the member still waited, or it began empty and the path
-// leads to the files of its former id. A member that had data has lost its volume instead.
-bool MayUseNewDirectory(const Config& config, const RunHistory& history) {
-  if (!config.IsAuto()) return false;
-  if (history.is_waiting) return true;
-  const DataDir dir(config.data_dir, config.wal_dir);
-  const auto owner = repair::FindOwner(*base::NewPosixFileSystem(), dir).value_or(std::nullopt);
-  return history.began_empty && owner.has_value() && owner->member_id != history.member_id &&
-         (owner->member_id == history.replaced_id || !owner->peer_urls.empty());
-}
+  // Returns the exit code.
+  int Run() {
+    const MemberEnd end = RunMember(config_, *clock_, *this);
+    if (HasLostDirectory()) return kDirectoryLostExitCode;
+    const bool failed = !end.status.ok() && !(end.is_from_repair && stop_signal_ != 0);
+    if (failed && end.is_from_repair) {
+      ETCDD_LOG(kFatal, "discovery failed", {base::LogField(end.status)});
+    }
+    if (!failed && stop_signal_ != 0) EndBySignal(stop_signal_);
+    return failed ? 1 : 0;
+  }
+
+ private:
+  RunEnd RunOnce(RunHistory* history) override {
+    return Daemon(config_, held_, history, &stop_signal_).Run();
+  }
+  absl::StatusOr<DamagedPart> Repair(const Damage& damage) override {
+    absl::StatusOr<DamagedPart> part = RepairFiles(config_, damage, held_, *clock_, &stop_signal_);
+    if (!part.ok()) StopIfLost(held_->Check(), &stop_signal_);
+    return part;
+  }
+  void WaitForSpace(const absl::Status& failure) override { stop_signal_ = space_.Wait(failure); }
+  bool IsInterrupted() override { return stop_signal_ != 0; }
+  bool HasLostDirectory() override { return stop_signal_ == kDirectoryLost; }
+  std::optional<Owner> OwnerOfNewDirectory() override {
+    return FindOwner(*base::NewPosixFileSystem(), dir_).value_or(std::nullopt);
+  }
+  void UseNewDirectory() override {
+    held_.reset();
+    stop_signal_ = WaitForStop(kNewDirectoryDelay);
+    held_ = HoldDataDir(dir_);
+  }
+
+  const Config& config_;
+  const DataDir dir_{config_.data_dir, config_.wal_dir};
+  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+  // Through all runs and repairs, so that none of them works in another directory.
+  std::shared_ptr<base::HeldPaths> held_ = HoldDataDir(dir_);
+  SpaceWait space_{&config_, clock_.get()};
+  int stop_signal_ = 0;
+};
 
 }  // namespace
 
@@ -504,20 +525,7 @@ int RunDaemon(const Config& config) {
     ETCDD_LOG(kFatal, "failed to set failpoints", {base::LogField(failpoints.status())});
     return 1;
   }
-  RunHistory history;
-  int stop_signal = 0;
-  int code = RunInDirectory(config, &history, &stop_signal);
-  while (stop_signal == kDirectoryLost) {
-    if (!MayUseNewDirectory(config, history)) return kDirectoryLostExitCode;
-    ETCDD_LOG(kWarn, "this member starts again in the new directory");
-    // --force-new-cluster was not meant for these files.
-    history = RunHistory();
-    history.is_force_spent = true;
-    stop_signal = WaitForStop(kNewDirectoryDelay);
-    code = RunInDirectory(config, &history, &stop_signal);
-  }
-  if (code == 0 && stop_signal != 0) EndBySignal(stop_signal);
-  return code;
+  return DaemonProcess(&config).Run();
 }
 
 }  // namespace etcdd::server

@@ -16,6 +16,10 @@
 
 namespace etcdd::server {
 
+// The bytes that this process can write at `path`, which need not exist yet. UINT64_MAX: not known.
+// Blocks.
+uint64_t WritableBytes(std::string path);
+
 class DiskSpace {
  public:
   // Of the disk that `path` is on. `loop` outlives this object.
@@ -23,6 +27,8 @@ class DiskSpace {
   ~DiskSpace() { loop_->Cancel(timer_); }
 
   void Start();
+  // Blocks. It may be called on any thread, and so may free_bytes.
+  void Measure() { *free_bytes_ = WritableBytes(path_); }
   // As last measured; UINT64_MAX: not known.
   uint64_t free_bytes() const { return *free_bytes_; }
   // The disk is almost full unless it has `spare_bytes` and room for a few segments of the WAL.

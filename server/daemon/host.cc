@@ -44,9 +44,11 @@ DaemonHost::DaemonHost(const Parts& parts)
         if (raft_pages_.has_value()) return (*raft_pages_->handler())(std::move(exchange));
         const std::string_view cluster = exchange->request().header(membership::kClusterIdHeader);
         if (!cluster.empty()) calling_cluster_ = membership::MemberIdFromText(cluster);
+        membership::PeerIdentity self = client_.IdentityFor(0);
+        self.activity = activity_;
         net::Http1Response response = http::ErrorText(503, starting_text_);
         response.headers.emplace_back(membership::kPeerIdentityHeader,
-                                      membership::EncodePeerIdentity(client_.IdentityFor(0)));
+                                      membership::EncodePeerIdentity(self));
         exchange->Respond(std::move(response));
       }),
       body_policy_([this](const net::Http1Request& request) {
@@ -114,7 +116,8 @@ absl::Status DaemonHost::Listen(const Config& config) {
   return absl::OkStatus();
 }
 
-void DaemonHost::RefuseWith(std::string_view text) {
+void DaemonHost::RefuseWith(membership::Activity activity, std::string_view text) {
+  activity_ = activity;
   starting_text_ = text;
   // The ids and proofs between the first comma and the reason are for peers alone.
   const size_t reason = std::min(text.find(": "), text.size());
@@ -122,15 +125,16 @@ void DaemonHost::RefuseWith(std::string_view text) {
   parts_.probes->Show(shown.append(text.substr(reason)));
 }
 
-absl::StatusOr<PeerReply> DaemonHost::Ask(std::vector<std::string> urls, PeerRequest request,
-                                          absl::Duration timeout) {
+void DaemonHost::Send(std::vector<std::string> urls, PeerRequest request, absl::Duration timeout,
+                      PeerClient::Done done) {
   // The timeout counts from the loop's last turn, and a start blocks for long between turns.
   parts_.loop->RunTurn(absl::ZeroDuration());
-  std::optional<absl::StatusOr<PeerReply>> answer;
-  client_.Ask(std::move(urls), std::move(request), timeout,
-              [&answer](absl::StatusOr<PeerReply> reply) { answer = std::move(reply); });
-  while (!answer.has_value()) parts_.loop->RunTurn(kTurnMax);
-  return *std::move(answer);
+  client_.Ask(std::move(urls), std::move(request), timeout, std::move(done));
+}
+
+bool DaemonHost::AwaitAnswer(absl::FunctionRef<bool()> has_arrived) {
+  while (!has_arrived()) parts_.loop->RunTurn(kTurnMax);
+  return true;
 }
 
 bool DaemonHost::SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) {
@@ -142,6 +146,14 @@ void DaemonHost::Connect(Identity self) {
                      transport::Identity{self.member_id, self.cluster_id, std::move(self.peer_urls),
                                          std::move(self.release), &client_});
   raft_pages_.emplace(&*transport_, &pages_handler_);
+}
+
+void DaemonHost::Receive(consensus::TransportEvents* events) {
+  // The transport answers from here on, and no server runs, so it must tell the activity.
+  membership::PeerIdentity self = client_.IdentityFor(0);
+  self.activity = activity_;
+  client_.Identify(self);
+  transport_->Start(events);
 }
 
 void DaemonHost::Serve(EtcdServer* server) {

@@ -60,15 +60,16 @@ class DaemonHost final : public Host {
   // Also reads what peer URLs need of TLS.
   absl::Status Listen(const Config& config) override;
   // Others hear `text` until Connect, whatever they ask, and so do probes.
-  void RefuseWith(std::string_view text) override;
+  void RefuseWith(membership::Activity activity, std::string_view text) override;
   uint64_t TakeCallingCluster() override { return std::exchange(calling_cluster_, 0); }
-  absl::StatusOr<PeerReply> Ask(std::vector<std::string> urls, PeerRequest request,
-                                absl::Duration timeout) override;
+  void Send(std::vector<std::string> urls, PeerRequest request, absl::Duration timeout,
+            PeerClient::Done done) override;
+  bool AwaitAnswer(absl::FunctionRef<bool()> has_arrived) override;
   bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) override;
   void Connect(Identity self) override;
   consensus::Transport* transport() override { return &*transport_; }
   PeerClient* peer_client() override { return &client_; }
-  void Receive(consensus::TransportEvents* events) override { transport_->Start(events); }
+  void Receive(consensus::TransportEvents* events) override;
   // Requires: the loop has ended.
   void Disconnect() override;
 
@@ -96,6 +97,7 @@ class DaemonHost final : public Host {
   std::unique_ptr<base::Strand> images_ = NewPatientStrand("etcdd-images");
   net::CallerNames caller_names_;
   transport::StreamTimeouts timeouts_;
+  membership::Activity activity_ = membership::Activity::kUntold;
   std::string starting_text_ = "this member is starting";
   uint64_t calling_cluster_ = 0;
   const std::unique_ptr<base::Random> random_ = base::NewSystemRandom();

@@ -1,12 +1,11 @@
 #include "server/daemon/take_over.h"
 
-#include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
 #include "server/backup/interop/import_etcd.h"
 #include "server/backup/progress.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/lifecycle/repair/owner.h"
+#include "server/datadir/owner.h"
 #include "server/start/cluster_release.h"
 
 namespace etcdd::server {
@@ -25,12 +24,11 @@ absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
   if (!config.force_new_cluster) {
     ETCDD_ASSIGN_OR_RETURN(const auto cluster, backup::ReadEtcdCluster(host.fs(), dir));
     ETCDD_RETURN_IF_ERROR(host.Listen(config));
-    ETCDD_ASSIGN_OR_RETURN(const auto in_wal, repair::FindOwner(host.fs(), dir));
-    const repair::Owner self = in_wal.value_or(repair::Owner());
+    ETCDD_ASSIGN_OR_RETURN(const auto in_wal, FindOwner(host.fs(), dir));
+    const Owner self = in_wal.value_or(Owner());
     host.peer_client()->Identify({self.cluster_id, self.member_id});
-    const auto ask = absl::bind_front(&Host::Ask, &host);
     ETCDD_ASSIGN_OR_RETURN(
-        release, ReleaseToTakeOver(config, cluster, restored, InCluster(self.cluster_id, ask),
+        release, ReleaseToTakeOver(config, cluster, restored, InCluster(self.cluster_id, host),
                                    [&host] { return WaitForRelease(host); }));
   }
   probes->Show("this member converts the data of etcd");

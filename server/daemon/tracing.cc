@@ -120,8 +120,9 @@ DaemonTracing::DaemonTracing(const Config& config, base::FileSystem& fs, const b
   const Url& url = config.advertise_client_urls.front();
   std::vector<tracing::Attribute> member = {
       {"etcdd.member.name", AsText(config.name)},
-      {"server.address", AsText(url.IsUnix() ? url.address : url.host)}};
-  if (!url.IsUnix()) member.push_back({"server.port", int64_t{url.port}});
+      {"server.address", AsText(url.IsUnix() ? url.address : url.host)},
+      {"server.port", int64_t{url.port}}};
+  if (url.IsUnix()) member.pop_back();
   // Ids need not be secret, and each call may draw a number.
   tracer_.emplace(clock, base::NewSeededRandom(base::NewSystemRandom()->Next()), exporter_.get(),
                   static_cast<uint64_t>(config_.samples_per_million), std::move(member));

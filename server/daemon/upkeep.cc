@@ -1,22 +1,18 @@
 #include "server/daemon/upkeep.h"
 
 #include <algorithm>
-#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "server/base/coding.h"
 #include "server/base/log.h"
-#include "server/member/cluster/members.h"
+#include "server/member/cluster/standbys.h"
 #include "server/member/local_member.h"
 #include "server/member/requests/maintenance.h"
 
 namespace etcdd::server {
 namespace {
-
-// A check blames one member at most, so a corrupt standby could hide a corrupt voter.
-constexpr absl::Duration kCorruptStandbySkippedFor = absl::Hours(1);
 
 void RaiseCorrupt(LocalMember* server, Maintenance* maintenance, uint64_t member_id) {
   const std::vector<apply::Alarm> active = server->alarms().List(apply::kAlarmCorrupt);
@@ -55,7 +51,7 @@ std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMembe
 
 std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, LocalMember* server,
                                                         Maintenance* maintenance,
-                                                        const Members* members, PeerClient* peers) {
+                                                        PeerClient* peers) {
   CorruptionChecker::Parts parts;
   parts.strand = &server->strand();
   parts.clock = &server->clock();
@@ -63,13 +59,10 @@ std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, Lo
   parts.cluster_id = server->identity().cluster_id;
   parts.member_id = server->identity().member_id;
   parts.is_leader = [server] { return server->is_leader(); };
-  const auto skipped_until = std::make_shared<std::map<uint64_t, absl::Duration>>();
-  parts.others = [server, skipped_until] {
-    std::erase_if(*skipped_until,
-                  [server](const auto& one) { return one.second < server->clock().Monotonic(); });
+  parts.others = [server] {
     std::vector<membership::Member> others = server->cluster().members();
     std::erase_if(others, [&](const membership::Member& member) {
-      return member.id == server->identity().member_id || skipped_until->contains(member.id);
+      return member.id == server->identity().member_id;
     });
     return others;
   };
@@ -81,17 +74,19 @@ std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, Lo
   parts.linearizable_read = [server](absl::AnyInvocable<void(absl::Status)> done) {
     server->LinearizableRead(std::move(done));
   };
-  parts.raise_alarm = [server, maintenance, members, skipped_until](uint64_t member_id) {
-    if (std::ranges::count(members->standbys(), member_id) == 0) {
-      return RaiseCorrupt(server, maintenance, member_id);
-    }
-    // The alarm would stop the voters' writes.
-    (*skipped_until)[member_id] = server->clock().Monotonic() + kCorruptStandbySkippedFor;
-    ETCDD_LOG(kError, "a standby holds other data than the leader; start it with an empty disk",
-              {{"member-id", base::LogId(member_id)}});
+  parts.raise_alarm = [server, maintenance](uint64_t member_id) {
+    RaiseCorrupt(server, maintenance, member_id);
+  };
+  parts.is_standby = [server](uint64_t member_id) {
+    if (member_id == server->identity().member_id) return server->is_standby();
+    return std::ranges::count(server->standbys().Ids(), member_id) > 0;
+  };
+  parts.on_standby_compared = [server](int64_t revision, bool differs) {
+    server->standbys().OnHashCompared(revision, differs);
   };
   CorruptionCheckOptions options;
   options.interval = config.corrupt_check_interval;
+  options.initial = config.features.initial_corrupt_check;
   options.compact_hashes = config.features.compact_hash_check;
   options.compact_hash_interval = config.compact_hash_check_interval;
   options.answer_timeout = server->options().RequestTimeout();

@@ -16,13 +16,12 @@ namespace etcdd::server {
 
 class LocalMember;
 class Maintenance;
-class Members;
 
 // What the pointers lead to outlives the result.
 std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMember* server,
                                                 Maintenance* maintenance);
 std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, LocalMember* server,
                                                         Maintenance* maintenance,
-                                                        const Members* members, PeerClient* peers);
+                                                        PeerClient* peers);
 
 }  // namespace etcdd::server

@@ -25,6 +25,7 @@ etcdd_library(NAME etcdd_http
     peer_pages.cc
     response.cc
     target.cc
+    standby_exchange.cc
   HEADERS
     amended_exchange.h
     client_site.h
@@ -40,6 +41,7 @@ etcdd_library(NAME etcdd_http
     pages.h
     peer_pages.h
     response.h
+    standby_exchange.h
     target.h
   DEPENDS
     etcdd_http1_exchange

@@ -13,7 +13,7 @@
 
 namespace etcdd::http {
 
-class AmendedExchange final : public net::Http1Exchange {
+class AmendedExchange : public net::Http1Exchange {
  public:
   // Of an answer in chunks `amend` gets the head.
   AmendedExchange(std::shared_ptr<net::Http1Exchange> inner,

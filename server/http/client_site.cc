@@ -10,6 +10,7 @@
 #include "server/http/debug_pages.h"
 #include "server/http/gateway_routes.h"
 #include "server/http/response.h"
+#include "server/http/standby_exchange.h"
 #include "server/http/target.h"
 #include "server/member/local_member.h"
 
@@ -94,7 +95,9 @@ void ClientSite::Serve(std::shared_ptr<net::Http1Exchange> exchange) const {
   }
   if (cleaned) return exchange->Respond(Redirect(request, *cleaned));
   if (gateway_ && Gateway::Owns(path)) {
-    if (!IsLoginByCertificate(request)) return gateway_->Serve(path, std::move(exchange));
+    if (!IsLoginByCertificate(request)) {
+      return gateway_->Serve(path, DelayStandbyErrors(server_, std::move(exchange)));
+    }
     return exchange->Respond(
         ErrorText(400,
                   "CommonName of client sending a request against gateway will be ignored and "

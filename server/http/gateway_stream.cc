@@ -47,6 +47,7 @@ void GatewayStream::Start() {
 }
 
 void GatewayStream::OnBody(std::string_view piece) {
+  if (exchange_ == nullptr) return;  // the body goes on while an error is delayed
   if (piece.empty()) {
     body_ended_ = true;
   } else {

@@ -11,6 +11,7 @@
 #include "server/base/log.h"
 #include "server/http/health_text.h"
 #include "server/http/response.h"
+#include "server/member/cluster/standbys.h"
 #include "server/member/local_member.h"
 #include "server/member/requests/reads.h"
 #include "server/member/status/disk_watch.h"
@@ -26,6 +27,7 @@ constexpr std::string_view kLinearizableRead = "linearizable_read";
 constexpr std::string_view kDataCorruption = "data_corruption";
 constexpr std::string_view kNonLearner = "non_learner";
 constexpr std::string_view kDisk = "disk";
+constexpr char kStandbyDiffers[] = "this standby holds other data than the voters";
 
 absl::string_view View(std::string_view text) { return {text.data(), text.size()}; }
 
@@ -64,6 +66,11 @@ std::optional<std::string_view> FirstAlarm(const LocalMember& server,
   return std::nullopt;
 }
 
+std::optional<std::string> DiskFailure(const LocalMember& server) {
+  if (auto stall = server.disk().Stall()) return stall;
+  return server.standbys().LackOfSpace();
+}
+
 // Checks under way for one request. Owned by the callbacks of its checks.
 class CheckRun : public std::enable_shared_from_this<CheckRun> {
  public:
@@ -92,6 +99,7 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
   void Begin(size_t i) {
     const std::string_view name = checks_[i].name;
     if (name == kDataCorruption) {
+      if (server_->standbys().is_corrupt()) return End(i, kStandbyDiffers);
       return End(i, server_->alarms().Active(apply::kAlarmCorrupt)
                         ? std::optional<std::string>("alarm activated: CORRUPT")
                         : std::nullopt);
@@ -102,7 +110,7 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
       if (!server_->is_learner() || may_be_learner) return End(i, std::nullopt);
       return End(i, "not supported for learner");
     }
-    if (name == kDisk) return End(i, server_->disk().Stall());
+    if (name == kDisk) return End(i, DiskFailure(*server_));
     ETCDD_CHECK(name == kSerializableRead || name == kLinearizableRead);
     const bool is_refused = name == kLinearizableRead ? server_->leadership().IsCutOff()
                                                       : page_ == "readyz" && !server_->ready();
@@ -166,6 +174,12 @@ void ServeHealth(LocalMember* server, server::Reads* reads, const Target& target
   const std::vector<std::string> serializable_values = target.Values("serializable");
   const bool serializable =
       !serializable_values.empty() && serializable_values.front() == "true";
+  if (!serializable && server->standbys().is_corrupt()) {
+    return AnswerHealth(server, *exchange, kStandbyDiffers);
+  }
+  if (const auto lack = server->standbys().LackOfSpace(); lack && !serializable) {
+    return AnswerHealth(server, *exchange, *lack);
+  }
   if (!serializable && !server->expects_leader()) {
     ETCDD_LOG(kWarn, "serving /health false; no leader");
     return AnswerHealth(server, *exchange, "RAFT NO LEADER");
@@ -211,7 +225,7 @@ void ServeChecks(LocalMember* server, server::Reads* reads, const Target& target
     }
   }
   // The answer is known, and must not wait for a read that needs the disk.
-  if (std::ranges::count(names, kDisk) > 0 && server->disk().Stall().has_value()) {
+  if (std::ranges::count(names, kDisk) > 0 && DiskFailure(*server).has_value()) {
     std::erase(names, kLinearizableRead);
   }
   std::make_shared<CheckRun>(server, reads, target, std::move(exchange))->Start(names);

@@ -16,6 +16,7 @@
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
+#include "server/health/member/overview.h"
 #include "server/http/pages.h"
 #include "server/http/response.h"
 #include "server/images/snapshot_provider.h"
@@ -25,8 +26,8 @@
 #include "server/member/leases/leases.h"
 #include "server/member/replacement.h"
 #include "server/member/requests/maintenance.h"
-#include "server/member/status/overview.h"
 #include "server/member/status/top.h"
+#include "server/membership/peer_hash.h"
 
 namespace etcdd::http {
 namespace {
@@ -215,6 +216,10 @@ void PeerPages::ServeHashKv(Exchange exchange) const {
   }
   const auto body = nlohmann::json::parse(request.body, nullptr, /*allow_exceptions=*/false);
   if (!body.is_object()) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
+  // If the hash differed, etcd and earlier releases would raise the alarm or refuse to start.
+  if (parts_.member->is_standby() && !body.contains(membership::kHashStandbyKey)) {
+    return exchange->Respond(ErrorText(400, "this member is a standby, and checks its own hash"));
+  }
   int64_t revision = 0;
   if (auto found = body.find("revision"); found != body.end() && found->is_number_integer()) {
     revision = found->get<int64_t>();
@@ -234,6 +239,7 @@ void PeerPages::ServeHashKv(Exchange exchange) const {
     object["hash"] = result->hash;
     if (result->compact_revision != 0) object["compact_revision"] = result->compact_revision;
     if (result->hash_revision != 0) object["hash_revision"] = result->hash_revision;
+    if (parts_.member->is_standby()) object[membership::kHashStandbyKey] = true;
     auto response = Ok(kJson, object.dump());
     response.headers.emplace_back(kClusterIdHeader, own);
     exchange->Respond(std::move(response));

@@ -1,9 +1,9 @@
 # Targets of server/backup/archive/; see README.md there.
 etcdd_library(NAME etcdd_archive
   SOURCES base_file.cc catalog.cc chain_reader.cc expiry.cc header.cc local_record.cc
-    listing.cc log_file.cc names.cc origin.cc state_hash.cc zstd_stream.cc
+    listing.cc log_file.cc names.cc origin.cc state_hash.cc zstd_stream.cc fault_record.cc
   HEADERS base_file.h catalog.h chain_reader.h expiry.h header.h local_record.h log_file.h
-    listing.h name_fields.h names.h origin.h state_hash.h zstd_stream.h
+    listing.h name_fields.h names.h origin.h state_hash.h zstd_stream.h fault_record.h
   DEPENDS etcdd_base etcdd_membership etcdd_mvcc etcdd_objects etcdd_raft
   PRIVATE_DEPENDS etcdd_apply_wire PkgConfig::libzstd)
 
@@ -13,10 +13,11 @@ etcdd_library(NAME etcdd_shipping
     shipping/wal_archiver.cc shipping/member_source.cc shipping/resume_point_finder.cc
     shipping/encryption_check.cc shipping/file_checker.cc shipping/log_upload.cc
     shipping/earlier_log.cc shipping/timeline_decision.cc shipping/recovery_check.cc
+    shipping/dry_run.cc shipping/placement.cc shipping/recorded_faults.cc
   HEADERS shipping/archiver.h shipping/base_upload.h shipping/context.h
     shipping/backup_scheduler.h shipping/encryption_check.h shipping/file_checker.h
     shipping/earlier_log.h shipping/log_upload.h shipping/timeline_decision.h
-    shipping/recovery_check.h
+    shipping/recovery_check.h shipping/dry_run.h shipping/placement.h shipping/recorded_faults.h
     shipping/marks.h shipping/member_source.h shipping/merger.h shipping/restore_test_run.h
     shipping/retention.h shipping/wal_archiver.h shipping/source.h shipping/resume_point_finder.h
   DEPENDS etcdd_archive etcdd_backup_stream etcdd_member

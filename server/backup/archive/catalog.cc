@@ -154,6 +154,13 @@ Timeline MakeTimeline(std::map<std::string, Generation> generations,
   return timeline;
 }
 
+// Whether the cluster had writes after the end of `parent` that `first`, its next base, includes.
+bool HasWritesBetween(const Timeline& parent, const Origin& origin, bool is_forced,
+                      const Position& first) {
+  if (!is_forced) return first.index > parent.newest.index;
+  return !origin.SkipsRevisions() && first.revision > parent.newest.revision;
+}
+
 // What the beginning of `child` says about the end of its parent.
 void Relate(Timeline& parent, Timeline& child, const Origin& origin) {
   // A forced member may have had writes that never reached the parent, also if it was moved.
@@ -169,7 +176,7 @@ void Relate(Timeline& parent, Timeline& child, const Origin& origin) {
   }
   if (!is_forced && origin.reason != Origin::Reason::kGap) return;
   if (!child.spans.empty() &&
-      (!is_forced || child.spans.front().first.revision > parent.newest.revision)) {
+      HasWritesBetween(parent, origin, is_forced, child.spans.front().first)) {
     child.gaps.insert(child.gaps.begin(),
                       {parent.newest, child.spans.front().first, Gap::Kind::kNotShipped});
   }
@@ -233,11 +240,17 @@ Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing,
                     const std::map<std::string, uint64_t>& listed_from) {
   Catalog catalog;
   std::map<std::string, std::map<std::string, Generation>> folders;
+  std::map<std::string, std::vector<FaultRecord>> faults;  // by timeline
   for (const objects::ObjectInfo& object : listing) {
     std::optional<File> file = ParseName(object.name);
     if (!file.has_value()) {
-      const std::optional<Origin> origin = ParseOriginName(object.name);
-      origin.has_value() ? catalog.origins.push_back(*origin) : catalog.foreign.push_back(object);
+      if (const std::optional<Origin> origin = ParseOriginName(object.name)) {
+        catalog.origins.push_back(*origin);
+      } else if (const std::optional<FaultRecord> fault = ParseFaultName(object.name)) {
+        faults[fault->file.generation.timeline.Name()].push_back(*fault);
+      } else {
+        catalog.foreign.push_back(object);
+      }
       continue;
     }
     file->stored_bytes = object.size;
@@ -254,6 +267,7 @@ Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing,
       if (log != listed_from.end()) generation.listed_from = log->second;
     }
     timelines.push_back(MakeTimeline(std::move(generations), catalog.origins));
+    timelines.back().faults = std::move(faults[name]);
     const auto large = listed_from.lower_bound(name);
     timelines.back().has_unlisted_files =
         large != listed_from.end() && large->first.starts_with(name);

@@ -19,6 +19,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "server/backup/archive/fault_record.h"
 #include "server/backup/archive/listing.h"
 #include "server/backup/archive/names.h"
 #include "server/backup/archive/origin.h"
@@ -103,6 +104,7 @@ struct Timeline {
   // Of all generations, and the one to a child that began because of the clock.
   std::vector<File> clock_steps;
   std::optional<File> last_proof;
+  std::vector<FaultRecord> faults;
   uint64_t files = 0;  // origin records included
   uint64_t stored_bytes = 0;
   bool has_unlisted_files = false;  // the two numbers above lack them

@@ -112,6 +112,7 @@ absl::Duration RecordedRetention(const Timeline& timeline) {
 
 std::vector<std::string> NamesOf(const Timeline& timeline) {
   std::vector<std::string> names;
+  for (const FaultRecord& fault : timeline.faults) names.push_back(fault.Name());
   for (size_t list = 0; list < Generation().Lists().size(); ++list) {
     for (const Generation& generation : timeline.generations) {
       for (const File& file : *generation.Lists()[list]) names.push_back(file.Name());

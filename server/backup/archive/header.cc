@@ -1,6 +1,7 @@
 #include "server/backup/archive/header.h"
 
 #include <optional>
+#include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -44,6 +45,21 @@ absl::StatusOr<std::string_view> TakeSkippableFrame(const File& file, std::strin
   }
   bytes->remove_prefix(size);
   return content;
+}
+
+absl::StatusOr<OpenedFile> ReadPastHeader(std::unique_ptr<objects::ObjectReader> reader,
+                                          const File& file, size_t count) {
+  OpenedFile opened;
+  opened.reader = std::move(reader);
+  while (opened.reader != nullptr && opened.rest.size() < kHeaderBytesMax) {
+    ETCDD_ASSIGN_OR_RETURN(const std::string_view piece, opened.reader->Next());
+    opened.rest += piece;
+    if (piece.empty()) opened.reader = nullptr;
+  }
+  std::string_view rest = opened.rest;
+  ETCDD_ASSIGN_OR_RETURN(opened.numbers, TakeHeader(file, count, &rest));
+  opened.rest.erase(0, opened.rest.size() - rest.size());
+  return opened;
 }
 
 }  // namespace
@@ -93,17 +109,15 @@ absl::StatusOr<std::vector<uint64_t>> TakeHeader(const File& file, size_t count,
 }
 
 absl::StatusOr<OpenedFile> OpenFile(objects::ObjectStore& store, const File& file, size_t count) {
-  OpenedFile opened;
-  ETCDD_ASSIGN_OR_RETURN(opened.reader, store.NewReader(file.Name()));
-  while (opened.reader != nullptr && opened.rest.size() < kHeaderBytesMax) {
-    ETCDD_ASSIGN_OR_RETURN(const std::string_view piece, opened.reader->Next());
-    opened.rest += piece;
-    if (piece.empty()) opened.reader = nullptr;
-  }
-  std::string_view rest = opened.rest;
-  ETCDD_ASSIGN_OR_RETURN(opened.numbers, TakeHeader(file, count, &rest));
-  opened.rest.erase(0, opened.rest.size() - rest.size());
-  return opened;
+  ETCDD_ASSIGN_OR_RETURN(auto reader, store.NewReader(file.Name()));
+  return ReadPastHeader(std::move(reader), file, count);
+}
+
+absl::StatusOr<std::vector<uint64_t>> ReadHeader(objects::ObjectStore& store, const File& file,
+                                                 size_t count) {
+  ETCDD_ASSIGN_OR_RETURN(auto reader, store.NewHeadReader(file.Name(), kHeaderBytesMax));
+  ETCDD_ASSIGN_OR_RETURN(OpenedFile opened, ReadPastHeader(std::move(reader), file, count));
+  return std::move(opened.numbers);
 }
 
 absl::Status Damaged(const File& file, absl::string_view why) {

@@ -41,6 +41,9 @@ struct OpenedFile {
 };
 // Fails as the store and TakeHeader do.
 absl::StatusOr<OpenedFile> OpenFile(objects::ObjectStore& store, const File& file, size_t count);
+// Returns the header's numbers, and downloads little else. Fails as OpenFile does.
+absl::StatusOr<std::vector<uint64_t>> ReadHeader(objects::ObjectStore& store, const File& file,
+                                                 size_t count);
 
 // DataLoss, naming the file.
 absl::Status Damaged(const File& file, absl::string_view why);

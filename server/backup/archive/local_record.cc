@@ -10,12 +10,13 @@
 #include "server/base/crc32c.h"
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
+#include "server/datadir/file_names.h"
 
 namespace etcdd::archive {
 namespace {
 
 std::string RecordPath(const std::string& snap_dir) {
-  return base::JoinPath(snap_dir, "etcdd.timeline");
+  return base::JoinPath(snap_dir, server::kTimelineFileName);
 }
 
 }  // namespace

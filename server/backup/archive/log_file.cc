@@ -204,10 +204,11 @@ absl::StatusOr<std::vector<ArchivedEntry>> ReadLog(objects::ObjectStore& store, 
 }
 
 absl::StatusOr<Tail> ReadTail(objects::ObjectStore& store, const File& file) {
-  ETCDD_ASSIGN_OR_RETURN(const OpenedFile opened, OpenFile(store, file, kUniqueEntryNumbers));
-  if (opened.numbers[0] > file.end.index) return Damaged(file, "its header is malformed");
-  Tail tail{file.generation, file.end, {opened.numbers[0], opened.numbers[1]}};
-  if (opened.numbers.size() > kUniqueEntryNumbers) tail.keys = opened.numbers[kUniqueEntryNumbers];
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<uint64_t> numbers,
+                         ReadHeader(store, file, kUniqueEntryNumbers));
+  if (numbers[0] > file.end.index) return Damaged(file, "its header is malformed");
+  Tail tail{file.generation, file.end, {numbers[0], numbers[1]}};
+  if (numbers.size() > kUniqueEntryNumbers) tail.keys = numbers[kUniqueEntryNumbers];
   return tail;
 }
 

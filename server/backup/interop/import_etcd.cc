@@ -18,8 +18,9 @@
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/config/aside_dir.h"
 #include "server/config/backend_dir.h"
+#include "server/datadir/aside_dir.h"
+#include "server/datadir/file_names.h"
 #include "server/start/bootstrap.h"
 #include "server/start/downgrade_in_log.h"
 #include "snap/db_file.h"
@@ -35,13 +36,15 @@ using base::JoinPath;
 using server::DataDir;
 
 // etcd's files are collected under this name during a take-over.
-constexpr char kKeptDraftName[] = "member.etcd.tmp";
+using server::kKeptDraftName;
 
 // Renaming etcd's database to this commits a take-over. Moving it away completes it.
 std::string TakenDbFile(const DataDir& dir) { return dir.EtcdDbFile() + ".taken-over"; }
 
 // Earlier releases built a complete member directory here, and then renamed it.
-std::string ReadyMemberDir(const DataDir& dir) { return JoinPath(dir.root(), "member.etcdd"); }
+std::string ReadyMemberDir(const DataDir& dir) {
+  return JoinPath(dir.root(), server::kConvertedMemberName);
+}
 
 bool HasOwnWalDir(const DataDir& dir) { return dir.WalDir() != JoinPath(dir.MemberDir(), "wal"); }
 
@@ -306,8 +309,8 @@ absl::Status TakeOverEtcd(const Offline& offline, const DataDir& dir) {
   const std::string backend_draft = server::BackendDraftPath(base::ParentOf(backend.path), 0);
   const auto remove_drafts = [&] {
     absl::Status removed;
-    for (const std::string& path :
-         {kept_draft, backend_draft, ReadyMemberDir(dir), JoinPath(dir.root(), "draft")}) {
+    for (const std::string& path : {kept_draft, backend_draft, ReadyMemberDir(dir),
+                                    JoinPath(dir.root(), server::kDraftName)}) {
       removed.Update(fs.RemoveTree(path));
     }
     return removed;

@@ -1,6 +1,7 @@
 #include "server/backup/interop/receive_database.h"
 
 #include <atomic>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -11,7 +12,7 @@
 #include "server/backup/interop/etcd_members.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/images/image_transfer.h"
+#include "server/images/receive_image.h"
 #include "server/membership/cluster.h"
 #include "server/membership/etcd_release.h"
 
@@ -35,9 +36,8 @@ absl::StatusOr<std::unique_ptr<const mvcc::View>> WithOwnClusterRecords(
 // Takes an image as it is. A database of etcd goes to a file first, and becomes an image at Commit.
 class StateSink final : public consensus::ImageSink {
  public:
-  StateSink(base::FileSystem& fs, std::string snap_dir, snap::DbFiles& files,
-            const raft::Snapshot& snapshot)
-      : fs_(fs), snap_dir_(std::move(snap_dir)), files_(files), snapshot_(snapshot) {}
+  StateSink(server::InstallOptions options, const raft::Snapshot& snapshot)
+      : options_(std::move(options)), fs_(*options_.fs), snapshot_(snapshot) {}
 
   ~StateSink() override {
     if (file_ == nullptr) return;
@@ -54,16 +54,16 @@ class StateSink final : public consensus::ImageSink {
     if (file_ != nullptr) {
       ETCDD_RETURN_IF_ERROR(file_->WriteAt(bytes_, piece));
       bytes_ += piece.size();
-      return absl::OkStatus();
+      return server::CheckSpaceToReceive(options_, options_.snap_dir, bytes_);
     }
     begin_.append(piece);
     if (begin_.size() < mvcc::kImageMagic.size()) return absl::OkStatus();
     if (begin_.starts_with(mvcc::kImageMagic)) {
-      ETCDD_ASSIGN_OR_RETURN(image_, server::ReceiveImage(files_, snapshot_.index));
+      image_ = server::ReceiveImage(options_, snapshot_.index);
     } else {
       static std::atomic<uint64_t> received = 0;  // tells the names apart
-      path_ = base::JoinPath(
-          snap_dir_, absl::StrCat("tmp-etcd.", snapshot_.index, ".", received.fetch_add(1)));
+      path_ = base::JoinPath(options_.snap_dir, absl::StrCat("tmp-etcd.", snapshot_.index, ".",
+                                                             received.fetch_add(1)));
       ETCDD_ASSIGN_OR_RETURN(file_, fs_.Open(path_, base::OpenMode::kTruncate));
     }
     return Append(std::exchange(begin_, {}));
@@ -82,7 +82,7 @@ class StateSink final : public consensus::ImageSink {
     }
     ETCDD_ASSIGN_OR_RETURN(view, WithOwnClusterRecords(std::move(view)));
     mvcc::ImageReader image(std::move(view));
-    ETCDD_ASSIGN_OR_RETURN(const auto sink, server::ReceiveImage(files_, snapshot_.index));
+    const auto sink = server::ReceiveImage(options_, snapshot_.index);
     while (true) {
       ETCDD_ASSIGN_OR_RETURN(const std::string piece, image.Next());
       if (piece.empty()) return sink->Commit();
@@ -91,9 +91,8 @@ class StateSink final : public consensus::ImageSink {
   }
 
  private:
+  const server::InstallOptions options_;
   base::FileSystem& fs_;
-  const std::string snap_dir_;
-  snap::DbFiles& files_;
   const raft::Snapshot snapshot_;
   std::string begin_;  // until it tells which of the two comes
   std::unique_ptr<consensus::ImageSink> image_;
@@ -104,10 +103,9 @@ class StateSink final : public consensus::ImageSink {
 
 }  // namespace
 
-std::unique_ptr<consensus::ImageSink> ReceiveState(base::FileSystem& fs, std::string snap_dir,
-                                                   snap::DbFiles& files,
+std::unique_ptr<consensus::ImageSink> ReceiveState(server::InstallOptions options,
                                                    const raft::Snapshot& snapshot) {
-  return std::make_unique<StateSink>(fs, std::move(snap_dir), files, snapshot);
+  return std::make_unique<StateSink>(std::move(options), snapshot);
 }
 
 }  // namespace etcdd::backup

@@ -67,6 +67,12 @@ class DetachedStore final : public ObjectStore {
     return std::make_unique<Reader>(this, std::move(owned));
   }
 
+  absl::StatusOr<std::unique_ptr<ObjectReader>> NewHeadReader(std::string_view name,
+                                                              size_t bytes) override {
+    ETCDD_ASSIGN_OR_RETURN(auto owned, Open(&ObjectStore::NewHeadReader, name, bytes));
+    return std::make_unique<Reader>(this, std::move(owned));
+  }
+
   absl::StatusOr<std::unique_ptr<ObjectWriter>> NewWriter(std::string_view name) override {
     ETCDD_ASSIGN_OR_RETURN(auto owned, Open(&ObjectStore::NewWriter, name));
     return std::make_unique<Writer>(this, std::move(owned));
@@ -88,16 +94,16 @@ class DetachedStore final : public ObjectStore {
   std::string Description() const override { return store_->Description(); }
 
  private:
-  template <typename Stream>
+  template <typename Stream, typename... More>
   absl::StatusOr<std::shared_ptr<OwnedStream<Stream>>> Open(
-      absl::StatusOr<std::unique_ptr<Stream>> (ObjectStore::*make)(std::string_view),
-      std::string_view name) {
+      absl::StatusOr<std::unique_ptr<Stream>> (ObjectStore::*make)(std::string_view, More...),
+      std::string_view name, More... more) {
     auto owned = std::make_shared<OwnedStream<Stream>>();
     owned->store = store_;
     const absl::Status opened =
-        Run([held = owned, make, copy = std::string(name)]() mutable -> absl::Status {
+        Run([held = owned, make, copy = std::string(name), more...]() mutable -> absl::Status {
           const auto mine = std::move(held);
-          ETCDD_ASSIGN_OR_RETURN(mine->stream, (*mine->store.*make)(copy));
+          ETCDD_ASSIGN_OR_RETURN(mine->stream, (*mine->store.*make)(copy, more...));
           return absl::OkStatus();
         });
     if (opened.ok()) return owned;

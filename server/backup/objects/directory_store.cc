@@ -15,6 +15,7 @@
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/shell_word.h"
 
 namespace etcdd::objects {
 namespace {
@@ -56,6 +57,11 @@ class DirectoryStore final : public ObjectStore {
   }
 
   absl::StatusOr<std::unique_ptr<ObjectReader>> NewReader(std::string_view name) override {
+    return NewHeadReader(name, kFilePieceBytes);
+  }
+
+  absl::StatusOr<std::unique_ptr<ObjectReader>> NewHeadReader(std::string_view name,
+                                                              size_t bytes) override {
     ETCDD_RETURN_IF_ERROR(CheckName(name));
     ETCDD_RETURN_IF_ERROR(CheckPresent());
     auto file = fs_->Open(base::JoinPath(root_, name), base::OpenMode::kRead);
@@ -66,7 +72,7 @@ class DirectoryStore final : public ObjectStore {
     ETCDD_RETURN_IF_ERROR(Explain(file.status()));
     const auto size = (*file)->Size();
     ETCDD_RETURN_IF_ERROR(Explain(size.status()));
-    return std::make_unique<Reader>(this, *std::move(file), *size);
+    return std::make_unique<Reader>(this, *std::move(file), *size, std::max<size_t>(bytes, 1));
   }
 
   absl::StatusOr<std::unique_ptr<ObjectWriter>> NewWriter(std::string_view name) override {
@@ -117,12 +123,17 @@ class DirectoryStore final : public ObjectStore {
 
   class Reader final : public ObjectReader {
    public:
-    Reader(DirectoryStore* store, std::unique_ptr<base::File> file, uint64_t size)
-        : store_(store), file_(std::move(file)), size_(size) {}
+    Reader(DirectoryStore* store, std::unique_ptr<base::File> file, uint64_t size,
+           size_t first_piece_bytes)
+        : store_(store),
+          file_(std::move(file)),
+          size_(size),
+          first_piece_bytes_(first_piece_bytes) {}
 
     absl::StatusOr<std::string_view> Next() override {
       if (store_->cancelled_) return CancelledCall();
-      const size_t bytes = std::min<uint64_t>(kFilePieceBytes, size_ - offset_);
+      const size_t bytes =
+          std::min<uint64_t>(offset_ == 0 ? first_piece_bytes_ : kFilePieceBytes, size_ - offset_);
       ETCDD_RETURN_IF_ERROR(store_->Explain(file_->ReadAt(offset_, bytes, &piece_)));
       offset_ += piece_.size();
       return std::string_view(piece_);
@@ -132,6 +143,7 @@ class DirectoryStore final : public ObjectStore {
     DirectoryStore* const store_;
     const std::unique_ptr<base::File> file_;
     const uint64_t size_;
+    const size_t first_piece_bytes_;
     uint64_t offset_ = 0;
     std::string piece_;
   };
@@ -243,7 +255,7 @@ class DirectoryStore final : public ObjectStore {
       return absl::UnavailableError(absl::StrCat(
           "the directory ", Printable(root_),
           " was unmounted, removed or emptied; bring it back, or begin anew with: ", "mkdir -p ",
-          Printable(unfinished_)));
+          base::ShellWord(unfinished_)));
     }
     if (names.ok() && !names->empty()) return absl::OkStatus();
     return absl::UnavailableError(absl::StrCat("the directory ", Printable(root_),

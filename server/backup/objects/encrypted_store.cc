@@ -280,6 +280,37 @@ class EncryptedStore final : public ObjectStore {
 
   absl::StatusOr<std::unique_ptr<ObjectReader>> NewReader(std::string_view name) override {
     ETCDD_ASSIGN_OR_RETURN(auto stored, store_->NewReader(name));
+    return Decrypt(std::move(stored), name);
+  }
+
+  absl::StatusOr<std::unique_ptr<ObjectReader>> NewHeadReader(std::string_view name,
+                                                              size_t bytes) override {
+    // Only a whole piece can be authenticated.
+    const size_t pieces = (bytes + kPlainPieceBytes - 1) / kPlainPieceBytes;
+    const size_t needed = kHeaderBytes + (key_.has_value() ? pieces * kSealedPieceBytes : bytes);
+    ETCDD_ASSIGN_OR_RETURN(auto stored, store_->NewHeadReader(name, needed));
+    return Decrypt(std::move(stored), name);
+  }
+
+  absl::StatusOr<std::unique_ptr<ObjectWriter>> NewWriter(std::string_view name) override {
+    ETCDD_ASSIGN_OR_RETURN(auto writer, store_->NewWriter(name));
+    if (!key_.has_value()) return writer;
+    const EncryptionKey key{writes_untrimmed_ ? key_->untrimmed_secret : key_->secret};
+    const std::string header = NewHeader(key);
+    ETCDD_RETURN_IF_ERROR(writer->Append(header));
+    return std::make_unique<SealingWriter>(std::move(writer),
+                                           PieceCipher(key, header, name, /*seals=*/true));
+  }
+
+  absl::Status Check(Access access) override { return store_->Check(access); }
+  absl::Status Delete(std::string_view name) override { return store_->Delete(name); }
+  absl::Status RemoveAbandoned(absl::Duration age) override { return store_->RemoveAbandoned(age); }
+  void Cancel() override { store_->Cancel(); }
+  std::string Description() const override { return store_->Description(); }
+
+ private:
+  absl::StatusOr<std::unique_ptr<ObjectReader>> Decrypt(std::unique_ptr<ObjectReader> stored,
+                                                        std::string_view name) {
     ExactReader reader(std::move(stored));
     std::string header;
     ETCDD_RETURN_IF_ERROR(reader.Read(kHeaderBytes, &header));
@@ -302,23 +333,6 @@ class EncryptedStore final : public ObjectStore {
     return std::make_unique<ExactReader>(std::move(reader));
   }
 
-  absl::StatusOr<std::unique_ptr<ObjectWriter>> NewWriter(std::string_view name) override {
-    ETCDD_ASSIGN_OR_RETURN(auto writer, store_->NewWriter(name));
-    if (!key_.has_value()) return writer;
-    const EncryptionKey key{writes_untrimmed_ ? key_->untrimmed_secret : key_->secret};
-    const std::string header = NewHeader(key);
-    ETCDD_RETURN_IF_ERROR(writer->Append(header));
-    return std::make_unique<SealingWriter>(std::move(writer),
-                                           PieceCipher(key, header, name, /*seals=*/true));
-  }
-
-  absl::Status Check(Access access) override { return store_->Check(access); }
-  absl::Status Delete(std::string_view name) override { return store_->Delete(name); }
-  absl::Status RemoveAbandoned(absl::Duration age) override { return store_->RemoveAbandoned(age); }
-  void Cancel() override { store_->Cancel(); }
-  std::string Description() const override { return store_->Description(); }
-
- private:
   const std::unique_ptr<ObjectStore> store_;
   const std::optional<EncryptionKey> key_;
   std::atomic<bool> writes_untrimmed_ = false;

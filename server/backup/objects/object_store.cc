@@ -33,6 +33,10 @@ bool IsInColdStorage(const absl::Status& status) {
   return absl::IsFailedPrecondition(status) && absl::EndsWith(status.message(), kColdStorageRemedy);
 }
 
+bool LacksKmsKey(const absl::Status& status) {
+  return absl::IsPermissionDenied(status) && absl::EndsWith(status.message(), kKmsKeyRemedy);
+}
+
 absl::Status CheckName(std::string_view name) {
   for (const absl::string_view part : absl::StrSplit(Abseil(name), '/')) {
     if (part.empty() || part[0] == '.' || part.find('\0') != absl::string_view::npos) {

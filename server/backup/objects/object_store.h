@@ -89,6 +89,12 @@ class ObjectStore {
   }
 
   virtual absl::StatusOr<std::unique_ptr<ObjectReader>> NewReader(std::string_view name) = 0;
+  // For a caller that needs only the first `bytes`. The reader fetches little more than those,
+  // until it is asked for the rest. With 0 bytes, this only tests the permission and the key.
+  virtual absl::StatusOr<std::unique_ptr<ObjectReader>> NewHeadReader(std::string_view name,
+                                                                      size_t /*bytes*/) {
+    return NewReader(name);
+  }
   virtual absl::StatusOr<std::unique_ptr<ObjectWriter>> NewWriter(std::string_view name) = 0;
 
   // The whole object. DataLoss if it has more than `bytes_max`.
@@ -140,6 +146,14 @@ std::string RedactUrl(std::string_view url);
 // Whether a read has failed because the object is in cold storage, such as S3 Glacier.
 inline constexpr char kColdStorageRemedy[] = "; bring the object back from cold storage";
 bool IsInColdStorage(const absl::Status& status);
+// Whether a call has failed because the object's KMS key is disabled, deleted or forbidden.
+inline constexpr char kKmsKeyRemedy[] =
+    "; enable the object's KMS key, and allow kms:Decrypt and kms:GenerateDataKey on it";
+bool LacksKmsKey(const absl::Status& status);
+// Either of the two. The store may still give other objects.
+inline bool IsInaccessible(const absl::Status& status) {
+  return IsInColdStorage(status) || LacksKmsKey(status);
+}
 
 // InvalidArgument unless `name` can be the name of an object.
 absl::Status CheckName(std::string_view name);

@@ -11,6 +11,7 @@
 #include "mvcc/record.h"
 #include "server/backup/archive/base_file.h"
 #include "server/backup/archive/header.h"
+#include "server/backup/replay/compressed_file.h"
 #include "server/backup/replay/replayer.h"
 #include "server/backup/sha256.h"
 #include "server/base/status_macros.h"
@@ -98,9 +99,10 @@ absl::Status ReadBase(objects::ObjectStore& store, const archive::File& base,
 absl::StatusOr<std::unique_ptr<bolt::FileReader>> UnpackBase(
     const ReplayOptions& place, const archive::File& base, const std::string& path,
     absl::FunctionRef<absl::Status(uint64_t done_bytes)> progress) {
-  ETCDD_ASSIGN_OR_RETURN(auto unpacked, place.fs->Open(path, base::OpenMode::kTruncate));
+  ETCDD_ASSIGN_OR_RETURN(auto file, place.fs->Open(path, base::OpenMode::kTruncate));
   // The open file keeps its bytes, and no crash leaves them behind.
   ETCDD_RETURN_IF_ERROR(place.fs->RemoveFile(path));
+  std::unique_ptr<base::File> unpacked = NewCompressedFile(std::move(file));
   uint64_t written = 0;
   uint64_t synced = 0;
   const auto write = [&](std::string_view piece) {

@@ -20,12 +20,13 @@ namespace etcdd::replay {
 absl::Status ReadBase(objects::ObjectStore& store, const archive::File& base,
                       absl::FunctionRef<absl::Status(std::string_view piece)> take);
 
-// Writes that database to a file at `path`, which is gone with the result. Fails as ReadBase does.
+// Writes that database to a compressed file at `path`, which is gone with the result.
+// Fails as ReadBase does.
 absl::StatusOr<std::unique_ptr<bolt::FileReader>> UnpackBase(
     const ReplayOptions& place, const archive::File& base, const std::string& path,
     absl::FunctionRef<absl::Status(uint64_t done_bytes)> progress);
 
-// Makes a backend in the new directory `path`. For a while the unpacked base lies beside it.
+// Makes a backend in the new directory `path`. For a while that file lies beside it.
 // `progress` hears of the bytes so far, which end at about twice the base's.
 // OutOfMemory: a store could not be opened on it within ReplayOptions::memory_bytes.
 absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(

@@ -64,7 +64,7 @@ absl::StatusOr<std::vector<absl::Status>> CheckFiles(const ReplayOptions& place,
       status = archive::ReadUnlistedLog(*place.store, timeline, *file,
                                         [&](uint64_t) { return progress(0); });
     }
-    if (objects::IsInColdStorage(status) && file->end.index < timeline.given_up_before) continue;
+    if (objects::IsInaccessible(status) && file->end.index < timeline.given_up_before) continue;
     if (status.ok() || absl::IsNotFound(status)) continue;
     if (!absl::IsDataLoss(status)) return status;
     damaged.push_back(std::move(status));

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
+#include "raft/conf_change.h"
 #include "server/apply/request_reader.h"
 #include "server/backup/replay/cancellable_backend.h"
 #include "server/base/api_error.h"
@@ -13,6 +14,7 @@
 #include "server/base/log/quiet_thread.h"
 #include "server/base/status_macros.h"
 #include "server/member/admission/write_costs.h"
+#include "server/member/cluster/offline_change.h"
 #include "server/member/state/applier_parts.h"
 #include "server/membership/cluster_version.h"
 #include "server/start/applied_revision.h"
@@ -87,6 +89,11 @@ absl::Status Replayer::Apply(const archive::ArchivedEntry& archived) {
   if (!store().batch_open()) store().BeginBatch(batch_.get());
   if (entry.type == raft::EntryType::kNormal && !entry.data.empty()) {
     ETCDD_RETURN_IF_ERROR(ApplyRequest(archived));
+  } else if (entry.type == raft::EntryType::kConfChange) {
+    // No data depends on it, so a malformed one must not stop a restore.
+    if (const auto change = raft::DecodeConfChange(entry.data.view()); change.ok()) {
+      server::ApplyChangeOffline(*change, archived.rules.learners_max, state_.cluster(), *batch_);
+    }
   }
   index_ = entry.index;
   term_ = entry.term;

@@ -3,7 +3,7 @@
 // Applies committed entries to a storage on which no member runs. It has the member's own
 // replicated state and Applier, so every entry is decided as it was then.
 //
-// Changes of members are left out: no other entry depends on them, and a restore names new members.
+// Changes of members reach only the list of members, because a restore starts raft anew.
 //
 // Confined to one thread at a time; blocks on the disk. After an error it is of no more use.
 

@@ -48,6 +48,8 @@ absl::StatusOr<Rebuilt> RestoreMember(const RestorePoint& point, const ReplayOpt
     const auto finish = [&](const std::shared_ptr<mvcc::Backend>& backend,
                             const archive::Position& end, uint64_t raise_by) {
       options.bump_revisions = raise_by;
+      options.source_cluster_id = point.timeline->id.cluster_id;
+      options.is_newest = end.index >= point.timeline->newest.index;
       // Members that were restored to different states get different ids, and never form a cluster.
       absl::StrAppend(&options.cluster_token, "/", point.timeline->id.Name(), "/", end.index, "/",
                       point.raise_to);

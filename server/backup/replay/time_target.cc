@@ -20,6 +20,12 @@ bool ChangesNoData(const raft::Entry& entry) {
 
 }  // namespace
 
+// Entries after a step have its time until the clock has caught up. If that clock is the wrong
+// one, they were written up to the length of the step later.
+bool IsHiddenByStep(const archive::File& step, absl::Time time) {
+  return step.end.time <= time && time < step.end.time + (step.end.time - step.stepped_to);
+}
+
 absl::StatusOr<TimeTarget::Step> TimeTarget::StepFor(const archive::ArchivedEntry& next,
                                                      const archive::Position& reached) const {
   if (next.time <= time_) return Step::kApply;
@@ -40,12 +46,10 @@ absl::StatusOr<TimeTarget::Step> TimeTarget::StepFor(const archive::ArchivedEntr
                    "restored are ", PositionText(reached), " and ", TimeText(next.time)));
 }
 
-// Entries after a step have its time until the clock has caught up. If that clock is the wrong
-// one, they were written up to the length of the step later.
 absl::Status TimeTarget::CheckEnd(const archive::Position& reached) const {
   for (const archive::File& step : timeline_.clock_steps) {
     if (reached.index > step.end.index && reached.time == step.end.time &&
-        time_ < step.end.time + (step.end.time - step.stepped_to)) {
+        IsHiddenByStep(step, time_)) {
       return ClockError(step);
     }
   }

@@ -13,6 +13,9 @@
 
 namespace etcdd::replay {
 
+// Whether entries that were written after `time` may have the earlier time of this clock step.
+bool IsHiddenByStep(const archive::File& step, absl::Time time);
+
 class TimeTarget {
  public:
   enum class Step : uint8_t {

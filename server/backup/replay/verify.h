@@ -20,7 +20,7 @@ namespace etcdd::replay {
 using Verified = Rebuilt;
 
 // Replays `chain` up to `chain.end`, which a caller may lower to the position of a hash.
-// `scratch_dir` is removed first and last; it needs room for twice the unpacked base.
+// `scratch_dir` is removed first and last; it needs room for twice the database.
 //   DataLoss           a file is damaged or missing, and is named; or the hashes differ
 //   OutOfMemory        the keys do not fit into ReplayOptions::memory_bytes
 //   Cancelled          ReplayOptions::cancelled

@@ -6,7 +6,6 @@
 #include <memory>
 #include <string>
 
-#include "mvcc/backend/image.h"
 #include "mvcc/revision.h"
 #include "mvcc/store/record_facts.h"
 #include "server/backup/interop/import_etcd.h"
@@ -86,6 +85,15 @@ class BackupTest : public ::testing::Test {
     options.backup_path = kBackup;
     options.name = "default";
     options.peer_urls = {kPeerUrl};
+    return options;
+  }
+
+  server::InstallOptions Into(const std::string& snap_dir) {
+    server::InstallOptions options;
+    options.fs = &fs_;
+    options.clock = &clock_;
+    options.snap_dir = snap_dir;
+    options.open_backend = offline_.open_backend;
     return options;
   }
 
@@ -288,15 +296,12 @@ TEST_F(BackupTest, AFinishedMigrationDoesNotComeFromEtcdsFiles) {
   ASSERT_EQ(TakeOverEtcd(offline_, dir), absl::OkStatus());
   EXPECT_FALSE(has_it(**disks_.Open(dir.BackendDir())));
 
-  snap::DbFiles files(fs_, dir.SnapDir());
   raft::Snapshot snapshot;
   snapshot.index = 1;
-  const auto sink = ReceiveState(fs_, dir.SnapDir(), files, snapshot);
+  const auto sink = ReceiveState(Into(dir.SnapDir()), snapshot);
   ASSERT_TRUE(sink->Append(bolt::FileOf(*origin_)).ok() && sink->Commit().ok());
-  auto reader = files.Open(1);
-  mvcc::MemBackend copy;
-  ASSERT_EQ(mvcc::LoadImage([&reader] { return reader->Next(); }, copy), absl::OkStatus());
-  EXPECT_FALSE(has_it(copy));
+  const auto copy = server::InstallImage(Into(dir.SnapDir()), 1).value();
+  EXPECT_FALSE(has_it(*copy));
 }
 
 // --- From a leader of etcd -----------------------------------------------------------------------
@@ -307,22 +312,18 @@ TEST_F(BackupTest, ADatabaseOfEtcd37SaysThatEtcdIsThere) {
   ASSERT_TRUE(origin_->Write(*batch).ok());
   const std::string dir = "/snap";
   ASSERT_TRUE(fs_.CreateDirs(dir).ok());
-  snap::DbFiles files(fs_, dir);
   raft::Snapshot snapshot;
   snapshot.index = 1;
-  const auto sink = ReceiveState(fs_, dir, files, snapshot);
+  const auto sink = ReceiveState(Into(dir), snapshot);
   ASSERT_TRUE(sink->Append(bolt::FileOf(*origin_)).ok() && sink->Commit().ok());
-  auto reader = files.Open(1);
-  mvcc::MemBackend copy;
-  ASSERT_EQ(mvcc::LoadImage([&reader] { return reader->Next(); }, copy), absl::OkStatus());
-  EXPECT_TRUE(copy.Get(Bucket::kCluster, membership::kMetEtcdKey).ok());
-  EXPECT_EQ(copy.Get(Bucket::kCluster, "clusterVersion").value_or(""), "3.7.0");
+  const auto copy = server::InstallImage(Into(dir), 1).value();
+  EXPECT_TRUE(copy->Get(Bucket::kCluster, membership::kMetEtcdKey).ok());
+  EXPECT_EQ(copy->Get(Bucket::kCluster, "clusterVersion").value_or(""), "3.7.0");
 }
 
 TEST_F(BackupTest, AReceivedDatabaseBecomesAnImage) {
   constexpr char kSnapDir[] = "/snap";
   ASSERT_TRUE(fs_.CreateDirs(kSnapDir).ok());
-  snap::DbFiles files(fs_, kSnapDir);
   const auto batch = origin_->NewBatch();
   batch->Put(Bucket::kCluster, "clusterVersion", "3.6.0");
   ASSERT_TRUE(origin_->Write(*batch).ok());
@@ -330,7 +331,7 @@ TEST_F(BackupTest, AReceivedDatabaseBecomesAnImage) {
   const auto receive = [&](std::string_view bytes, uint64_t index) {
     raft::Snapshot snapshot;
     snapshot.index = index;
-    const auto sink = ReceiveState(fs_, kSnapDir, files, snapshot);
+    const auto sink = ReceiveState(Into(kSnapDir), snapshot);
     for (size_t length = 3; !bytes.empty(); length = 1000) {
       EXPECT_TRUE(sink->Append(bytes.substr(0, length)).ok());
       bytes.remove_prefix(std::min(bytes.size(), length));
@@ -341,13 +342,10 @@ TEST_F(BackupTest, AReceivedDatabaseBecomesAnImage) {
   EXPECT_TRUE(absl::IsDataLoss(receive(database.substr(0, 9000), 1)));
   EXPECT_TRUE(fs_.List(kSnapDir)->empty());
   ASSERT_EQ(receive(database, 1), absl::OkStatus());
-  EXPECT_EQ(*fs_.List(kSnapDir), std::vector<std::string>{snap::FormatDbName(1)});
+  EXPECT_EQ(fs_.List(kSnapDir)->size(), 1u);
 
-  auto reader = files.Open(1);
-  ASSERT_TRUE(reader.ok());
-  mvcc::MemBackend copy;
-  ASSERT_EQ(mvcc::LoadImage([&reader] { return reader->Next(); }, copy), absl::OkStatus());
-  EXPECT_EQ(mvcc::HashBackend(*copy.NewView()), mvcc::HashBackend(*origin_->NewView()));
+  const auto copy = server::InstallImage(Into(kSnapDir), 1).value();
+  EXPECT_EQ(mvcc::HashBackend(*copy->NewView()), mvcc::HashBackend(*origin_->NewView()));
 }
 
 }  // namespace

@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "mvcc/backend/image.h"
 #include "raft/conf_change.h"
 #include "server/apply/wire.h"
 #include "server/backup/interop/receive_database.h"
@@ -19,6 +18,7 @@
 #include "snap/membership_json.h"
 #include "tests/mvcc/bolt_fixture.h"
 #include "tests/mvcc/mem_backend.h"
+#include "tests/server/images/backend_disks.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fault_file_system.h"
 #include "wal/wal.h"
@@ -103,9 +103,11 @@ TEST_F(EtcdMembersTest, TheLogTellsWhatHasChanged) {
 }
 
 TEST_F(EtcdMembersTest, AReceivedStateHasTheMembersOfItsSnapshot) {
-  constexpr char kSnapDir[] = "/snap";
-  ASSERT_TRUE(fs_.CreateDirs(kSnapDir).ok());
-  snap::DbFiles files(fs_, kSnapDir);
+  testing::BackendDisks disks(fs_);
+  server::InstallOptions options;
+  options.fs = &fs_;
+  options.clock = &clock_;
+  options.open_backend = [&disks](const std::string& path) { return disks.Open(path); };
   snap::Membership document;
   document.members = {{2, {"http://b:1"}, false, "two", {"http://b:2"}}};
   raft::Snapshot snapshot;
@@ -120,16 +122,15 @@ TEST_F(EtcdMembersTest, AReceivedStateHasTheMembersOfItsSnapshot) {
     batch->Put(Bucket::kCluster, "clusterVersion", version);
     batch->Put(Bucket::kMembers, "2", R"({"id":2,"peerURLs":["http://b:1"],"isLearner":true})");
     ASSERT_TRUE(origin.Write(*batch).ok());
-    const auto sink = ReceiveState(fs_, kSnapDir, files, snapshot);
+    options.snap_dir = base::JoinPath("/snap", version);
+    ASSERT_TRUE(fs_.CreateDirs(options.snap_dir).ok());
+    const auto sink = ReceiveState(options, snapshot);
     ASSERT_TRUE(sink->Append(bolt::FileOf(origin)).ok());
     ASSERT_EQ(sink->Commit(), absl::OkStatus());
 
-    auto reader = files.Open(1);
-    ASSERT_TRUE(reader.ok());
-    mvcc::MemBackend copy;
-    ASSERT_EQ(mvcc::LoadImage([&reader] { return reader->Next(); }, copy), absl::OkStatus());
+    const auto copy = server::InstallImage(options, 1).value();
     membership::Cluster cluster(0, 0);
-    ASSERT_TRUE(cluster.Restore(*copy.NewView()).ok());
+    ASSERT_TRUE(cluster.Restore(*copy->NewView()).ok());
     // From 3.6 on the database is right.
     const bool is_old = std::string_view(version) == "3.5.0";
     EXPECT_EQ(cluster.Voters().size(), is_old ? 1u : 0u) << version;

@@ -1,4 +1,4 @@
-#include "server/backup/replace_member.h"
+#include "server/datadir/replace_member.h"
 
 #include <gtest/gtest.h>
 
@@ -36,11 +36,12 @@ class ReplaceMemberTest : public ::testing::Test {
     return true;
   }
   absl::Status Replace() {
-    return ReplaceMember(fs_, dir_, [&](const auto& made) { return WriteMember(made, "new"); })
+    return server::ReplaceMember(fs_, dir_,
+                                 [&](const auto& made) { return WriteMember(made, "new"); })
         .status();
   }
   absl::Status FailToReplace() {
-    return ReplaceMember(fs_, dir_, [](const auto&) { return absl::DataLossError("bad"); })
+    return server::ReplaceMember(fs_, dir_, [](const auto&) { return absl::DataLossError("bad"); })
         .status();
   }
   void ExpectNoPartOfAMemberStarts() {

@@ -192,7 +192,8 @@ groups:
             {{ $labels.job }}: the alarm {{ $labels.alarm_type }} is in force for member
             {{ $labels.server_id }}.
           description: >-
-            NOSPACE: the quota is reached. CORRUPT: this member holds other data than the rest;
+            NOSPACE: the quota is reached, or a disk is full.
+            CORRUPT: this member holds other data than the rest;
             replace it. Then `etcdctl alarm disarm`.
 
       # The continuous backup. Members without --backup-url have none of these metrics.

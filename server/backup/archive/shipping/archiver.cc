@@ -1,5 +1,6 @@
 #include "server/backup/archive/shipping/archiver.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/base/log.h"
@@ -58,13 +59,20 @@ Status Archiver::status() const {
     status.timeline = tail->generation.timeline.Name();
     status.archived = tail->position;
   }
-  status.lag = wal_archiver_.Lag();
+  const Source& source = *context_.source;
+  const DryRun& dry_run = recovery_check_.last();
+  const Position listed_end = dry_run.window.value_or(Span()).last;
+  status.lag = wal_archiver_.Lag(status.ships || source.leads() ? 0 : listed_end.index);
+  status.knows_lag = source.ready() || dry_run.window.has_value();
+  if (!source.keeps_up())
+    status.revisions_behind = std::max<int64_t>(listed_end.revision - source.revision(), 0);
+  status.speaks_for_cluster = recovery_check_.speaks_for_cluster();
   const Options& options = context_.options;
   // A follower learns of an upload at its next listing.
   status.usual_lag_max = 2 * options.ship_interval +
                          (status.ships ? absl::ZeroDuration() : options.follower_look_interval);
   status.retention = options.retention;
-  status.dry_run = recovery_check_.last();
+  status.dry_run = dry_run;
   status.is_checking = recovery_check_.is_checking();
   status.backlog_bytes = status.lag > absl::ZeroDuration() ? context_.source->held_bytes() : 0;
   if (const Timeline* timeline = scheduler_.timeline()) {
@@ -77,11 +85,18 @@ Status Archiver::status() const {
       status.restorable = Span{timeline->spans.back().first, status.archived, /*is_open=*/true};
     }
     status.stored_bytes = timeline->stored_bytes;
-    status.damaged_files = scheduler_.damaged_files();
+    status.damaged_files = scheduler_.damaged().size();
+    if (status.damaged_files > 0)
+      status.damage = std::string(scheduler_.damaged().begin()->second.message());
     status.base_failure = scheduler_.base_failure();
     status.proof_failure = scheduler_.proof_failure();
-    status.proof_is_partial = scheduler_.proof_is_partial();
+  } else if (status.speaks_for_cluster) {
+    status.damaged_files = dry_run.recorded.damaged.size();
+    if (status.damaged_files > 0) status.damage = *dry_run.recorded.damaged.begin();
+    status.proof_failure = RecordedTestFailure(dry_run.recorded);
   }
+  status.proof_is_partial =
+      status.speaks_for_cluster && dry_run.proof && dry_run.proof->IsOnlyRead();
   status.last_proof = scheduler_.last_proof();
   status.store_failure = wal_archiver_.failure();
   status.shipped_bytes = wal_archiver_.shipped_bytes();

@@ -37,15 +37,23 @@ struct Status {
   uint64_t backlog_bytes = 0;
   absl::Duration retention;
   DryRun dry_run;
-  bool is_checking = false;  // a newer dry run follows
+  bool is_checking = false;         // a newer dry run follows
+  bool speaks_for_cluster = false;  // it uploads, or no member does
+  // False while a member that waits for its cluster has not seen the archive's end.
+  bool knows_lag = true;
+  // Of a member that is out of touch with its cluster: the revisions that only the archive has.
+  int64_t revisions_behind = 0;
 
   // Only while it ships.
   std::optional<Span> restorable;  // the newest; nothing: the newest entries have no base
   std::optional<absl::Time> last_base;
   std::string last_base_name;
   uint64_t stored_bytes = 0;  // of the timeline
-  uint64_t damaged_files = 0;
   absl::Status base_failure;
+
+  // Only while it speaks for the cluster.
+  uint64_t damaged_files = 0;
+  std::string damage;  // of the first one
   absl::Status proof_failure;
   bool proof_is_partial = false;
 

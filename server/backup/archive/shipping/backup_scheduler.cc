@@ -18,6 +18,11 @@ constexpr absl::Duration kBulkPauseMax = absl::Minutes(10);
 constexpr int kListingTimePart = 20;
 // Bases for the amount of log, with their restore tests, take about a twentieth of the time.
 constexpr absl::Duration kRestPerBusyTick = absl::Seconds(20);
+// In the long run, failed restore tests take at most this part of the time.
+constexpr int kFailedTestTimePart = 200;
+// Damaged files are read again at the first rate, which slows down to the second.
+constexpr double kRecheckBytesPerSecondMax = 10e6;
+constexpr double kRecheckBytesPerSecondMin = 10e3;
 // No upload takes that long.
 constexpr absl::Duration kAbandonedAfter = absl::Hours(24);
 constexpr absl::Duration kSweepInterval = absl::Hours(1);
@@ -83,7 +88,13 @@ void BackupScheduler::OnProgress() {
     listed_tail_.reset();
     // Other members have written and deleted meanwhile.
     retention_.OnTakeover(wal_archiver_.tail()->position.time);
-    must_check_ = true;
+    must_check_ = is_taking_over_ = true;
+  }
+  if (listed_tail_ &&
+      listed_tail_->generation.timeline != wal_archiver_.tail()->generation.timeline) {
+    // A late base would make the abandoned timeline look like another cluster's.
+    base_.reset();
+    is_taking_over_ = true;
   }
   if (!listed_tail_ || listed_tail_->generation != wal_archiver_.tail()->generation) List();
 }
@@ -120,7 +131,8 @@ void BackupScheduler::Tick() {
   if (base_ != nullptr || (IsBusy() && NewestChain() != nullptr && !NewestChain()->proof)) {
     rests_until_ = std::max(rests_until_, context_.now()) + kRestPerBusyTick;
   }
-  const bool bulk_is_due = !IsBusy() && (BaseIsDue() || FileCheckIsDue() || RestoreTestIsDue());
+  const bool bulk_is_due =
+      !IsBusy() && (BaseIsDue() || FileCheckIsDue() || RestoreTestIsDue() || RecheckIsDue());
   const bool may_list = context_.now() - listed_at_ >= list_pause_;
   if (bulk_is_due || (may_list && (is_stale_ || !Expired().empty()))) List();
 }
@@ -136,8 +148,11 @@ const Chain* BackupScheduler::NewestChain() const {
 }
 
 bool BackupScheduler::BaseIsDue() const {
+  return context_.now() >= base_backoff_.until && wal_archiver_.failure().ok() && BaseIsNeeded();
+}
+
+bool BackupScheduler::BaseIsNeeded() const {
   const absl::Duration now = context_.now();
-  if (now < base_backoff_.until || !wal_archiver_.failure().ok()) return false;
   const Chain* chain = NewestChain();
   if (chain == nullptr) return true;
   if (is_finishing_) return false;
@@ -155,6 +170,8 @@ bool BackupScheduler::RestoreTestIsDue() const {
   if (chain == nullptr || broken_bases_.contains(chain->base.Name()) || is_finishing_) return false;
   if (context_.now() < proof_backoff_.until || !wal_archiver_.failure().ok()) return false;
   if (!chain->proof.has_value() || suspects_damage_ || !proof_failure_.ok()) return true;
+  // This process may have more memory than the one that could only read the files.
+  if (chain->proof->IsOnlyRead() && !proved_at_.has_value()) return true;
   // Another member's clock may have put its proof into the future.
   return context_.now() >= next_proof_at_ &&
          absl::AbsDuration(context_.clock->Wall() - *last_proof()) >= options_.proof_interval;
@@ -163,6 +180,10 @@ bool BackupScheduler::RestoreTestIsDue() const {
 bool BackupScheduler::FileCheckIsDue() const {
   if (timeline_ == nullptr || is_finishing_ || context_.now() < proof_backoff_.until) return false;
   return must_check_ || (!is_checked_ && RestoreTestIsDue());
+}
+
+bool BackupScheduler::RecheckIsDue() const {
+  return !files_.damaged.empty() && !is_finishing_ && context_.now() >= recheck_backoff_.until;
 }
 
 // Each member records its retention in the archive, unless a longer one is there.
@@ -197,12 +218,19 @@ void BackupScheduler::List() {
                         SupersededAncestors(*catalog_, *timeline_).empty();
   context_.Run(
       context_.chores, lifetime_,
-      [store = context_.store, prefix = is_alone ? id.Name() + "/" : "",
-       damaged = DamagedFiles()]() -> absl::StatusOr<Listed> {
+      [store = context_.store, prefix = is_alone ? id.Name() + "/" : "", id,
+       takes_over = is_taking_over_, damaged = DamagedFiles()]() mutable -> absl::StatusOr<Listed> {
         ETCDD_ASSIGN_OR_RETURN(Listing listing, ListArchive(*store, {prefix}));
         Listed listed{MakeCatalog(listing.names, listing.listed_from), {}, {}};
+        if (takes_over) {
+          const Timeline* own = listed.catalog.Find(id);
+          listed.recorded = own == nullptr ? Faults() : RecordedFaults(listed.catalog, *own);
+          damaged = listed.recorded->damaged;
+        }
         for (const objects::ObjectInfo& one : listing.names) {
-          if (damaged.contains(one.name)) listed.damaged.insert(one.name);
+          if (!damaged.contains(one.name)) continue;
+          listed.damaged.insert(one.name);
+          listed.damaged_bytes += one.size;
         }
         if (!listed.damaged.empty())
           listed.usable = MakeCatalogWithout(std::move(listing), listed.damaged);
@@ -224,6 +252,13 @@ void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
   }
   if (!wal_archiver_.ships()) return;
   if (bulk_jobs != bulk_jobs_ || tail.generation != wal_archiver_.tail()->generation) return List();
+  if (is_taking_over_) {
+    if (!listing->recorded.has_value()) return List();
+    TakeOver(*listing->recorded);
+  }
+  // A file with another size was replaced.
+  if (std::exchange(damaged_bytes_, listing->damaged_bytes) != listing->damaged_bytes)
+    recheck_backoff_ = {};
   for (Timeline& timeline : listing->catalog.timelines) {
     for (Chain& chain : timeline.chains) {
       if (broken_bases_.contains(chain.base.Name())) chain.proof.reset();
@@ -239,17 +274,33 @@ void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
                 : TimelineIn(std::make_shared<const Catalog>(std::move(listing->usable)), id);
   listed_tail_ = tail;
   jobs_listed_ = bulk_jobs;
+  if (context_.now() >= rests_until_ && !BaseIsNeeded()) base_failure_ = absl::OkStatus();
   if (base_failure_.ok() && NewestChain() != nullptr) base_backoff_ = {};
+  UpdateFaultRecords();
   BeginBulkWork();
   if (is_finishing_) return;
   Tidy();
   SweepUploads();
 }
 
+void BackupScheduler::TakeOver(const Faults& recorded) {
+  is_taking_over_ = false;
+  files_.damaged.clear();
+  for (const std::string& name : recorded.damaged) {
+    files_.damaged[name] = absl::DataLossError("the archive records that " + name + " is damaged");
+    files_.whole_bases.erase(name);
+  }
+  failed_base_ = recorded.failed_base;
+  proof_failure_ = RecordedTestFailure(recorded);
+  base_failure_ = absl::OkStatus();
+  proof_backoff_ = {};
+}
+
 void BackupScheduler::BeginBulkWork() {
   if (restore_test_ != nullptr && NewestChain() == nullptr) restore_test_->Cancel();
   if (is_checking_ && NewestChain() == nullptr && BaseIsDue()) *stops_check_ = true;
   if (IsBusy() || !context_.source->is_stored()) return;
+  bulk_begun_at_ = context_.now();
   if (BaseIsDue()) {
     BeginBase();
   } else if (FileCheckIsDue()) {
@@ -259,6 +310,8 @@ void BackupScheduler::BeginBulkWork() {
     restore_test_ = std::make_unique<RestoreTestRun>(
         &context_, &wal_archiver_,
         [this](const absl::StatusOr<Tested>& tested) { OnRestoreTest(tested); });
+  } else if (RecheckIsDue()) {
+    RecheckDamagedFiles();
   }
 }
 
@@ -305,7 +358,8 @@ void BackupScheduler::OnFilesChecked(absl::StatusOr<FileChecker::Findings> findi
     is_checked_ = true;
     const Chain* newest = NewestChain();
     for (const auto& [name, damage] : findings->damaged) {
-      if (files_.damaged.contains(name)) continue;
+      const auto known = files_.damaged.find(name);
+      if (known != files_.damaged.end() && known->second == damage) continue;
       ++failures_;
       ETCDD_LOG(kError, "a file of the backup is damaged", {base::LogField(damage)});
       const File file = ParseName(name).value_or(File());
@@ -320,6 +374,41 @@ void BackupScheduler::OnFilesChecked(absl::StatusOr<FileChecker::Findings> findi
     OnUntested(findings.status());
   }
   List();
+}
+
+void BackupScheduler::RecheckDamagedFiles() {
+  is_checking_ = true;
+  *stops_check_ = false;
+  context_.Run(
+      context_.bulk, lifetime_,
+      [checker = checker_, catalog = catalog_, known = files_, stops = stops_check_] {
+        return checker->Recheck(*catalog, known, *stops);
+      },
+      [this](FileChecker::Findings found) {
+        ++bulk_jobs_;
+        is_checking_ = false;
+        files_ = std::move(found);
+        const auto time_at = [this](double rate) {
+          return absl::Seconds(static_cast<double>(damaged_bytes_) / rate);
+        };
+        recheck_backoff_.pause =
+            std::max(recheck_backoff_.pause, time_at(kRecheckBytesPerSecondMax));
+        const absl::Duration slowest = std::max(list_pause_, time_at(kRecheckBytesPerSecondMin));
+        recheck_backoff_.Fail(context_.now(), std::min(slowest, options_.proof_interval));
+        List();
+      });
+}
+
+void BackupScheduler::UpdateFaultRecords() {
+  context_.Run(
+      context_.chores, lifetime_,
+      [store = context_.store, catalog = catalog_, timeline = timeline_,
+       faults = Faults{DamagedFiles(), timeline_->chains.empty() ? "" : failed_base_}] {
+        return RecordFaults(*store, *catalog, *timeline, faults);
+      },
+      [this](const absl::Status& status) {
+        Report("failed to record a fault of the backup in the archive", status);
+      });
 }
 
 void BackupScheduler::Tidy() {
@@ -393,11 +482,11 @@ void BackupScheduler::OnRestoreTest(const absl::StatusOr<Tested>& tested) {
   ++bulk_jobs_;
   const absl::Duration now = context_.now();
   if (status.ok()) {
-    proof_is_partial_ = *tested == Tested::kRead;
-    if (!proof_is_partial_) ETCDD_LOG(kInfo, "proved that the backup restores");
+    if (*tested == Tested::kReplayed) ETCDD_LOG(kInfo, "proved that the backup restores");
     proved_at_ = context_.clock->Wall();
     next_proof_at_ = now + options_.proof_interval;
     proof_failure_ = absl::OkStatus();
+    failed_base_.clear();
     proof_backoff_ = repair_backoff_ = {};
     suspects_damage_ = is_checked_ = false;
   } else if (absl::IsAborted(status) || absl::IsCancelled(status)) {
@@ -405,6 +494,8 @@ void BackupScheduler::OnRestoreTest(const absl::StatusOr<Tested>& tested) {
   } else if (absl::IsDataLoss(status)) {
     OnBrokenChain(proved_base_, status);
   } else {
+    // An outage of the store is no fault of the archive.
+    if (!absl::IsUnavailable(status)) failed_base_ = proved_base_;
     OnUntested(status);
   }
   restore_test_.reset();
@@ -415,13 +506,17 @@ void BackupScheduler::OnBrokenChain(const std::string& base, const absl::Status&
   if (!broken_bases_.insert(base).second) return;
   ++losses_;
   proof_failure_ = status;
+  failed_base_ = base;
   repair_backoff_.Fail(context_.now(), options_.base_interval);
   Report("the backup does not restore; a new base follows, and nothing is deleted", status);
 }
 
 void BackupScheduler::OnUntested(const absl::Status& status) {
   proof_failure_ = status;
-  proof_backoff_.Fail(context_.now(), options_.proof_interval);
+  // A test that fails early costs little, so it need not wait for hours after its cause has ended.
+  const absl::Duration pause =
+      std::max(kBulkPauseMax, kFailedTestTimePart * (context_.now() - bulk_begun_at_));
+  proof_backoff_.Fail(context_.now(), std::min(pause, options_.proof_interval));
   Report(MayBeFullStore(status) ? "failed to prove that the backup restores"
                                 : "failed to prove that the backup restores; nothing is deleted",
          status);

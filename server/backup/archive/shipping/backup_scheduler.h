@@ -4,6 +4,7 @@
 // uploads the log, for that member's timeline. Each round lists the archive and decides from that
 // listing alone. So another member can take over without any transfer of state, and a failed
 // listing starts nothing.
+// Damaged files and failed restore tests are recorded in the archive too (recorded_faults.h).
 //
 // One base backup, check of the files or restore test at a time runs concurrently with the rounds.
 // None delays WAL archiving. A check of the files precedes each restore test.
@@ -12,6 +13,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -25,6 +27,7 @@
 #include "server/backup/archive/shipping/context.h"
 #include "server/backup/archive/shipping/file_checker.h"
 #include "server/backup/archive/shipping/merger.h"
+#include "server/backup/archive/shipping/recorded_faults.h"
 #include "server/backup/archive/shipping/restore_test_run.h"
 #include "server/backup/archive/shipping/retention.h"
 #include "server/backup/archive/shipping/wal_archiver.h"
@@ -47,16 +50,16 @@ class BackupScheduler {
   void Finish();
   bool finished() const;
 
-  // The timeline as last listed, without its damaged files. Null before the first listing, and
-  // while another member uploads.
-  const Timeline* timeline() const { return wal_archiver_.ships() ? usable_.get() : nullptr; }
-  uint64_t damaged_files() const { return files_.damaged.size(); }
+  // The timeline as last listed, without its damaged files. Null while another member uploads, and
+  // until the first listing after that. The findings below count only while it is set.
+  const Timeline* timeline() const {
+    return wal_archiver_.ships() && !is_taking_over_ ? usable_.get() : nullptr;
+  }
+  const std::map<std::string, absl::Status>& damaged() const { return files_.damaged; }
   std::set<std::string> DamagedFiles() const;
   // The time of the last successful restore test, by this member or, as listed, by another one.
   std::optional<absl::Time> last_proof() const;
-  // Whether this member's last restore test could only read the files.
-  bool proof_is_partial() const { return proof_is_partial_; }
-  // The errors of this member's last attempts, or OK.
+  // The errors of the last attempts, or OK.
   const absl::Status& proof_failure() const { return proof_failure_; }
   const absl::Status& base_failure() const { return base_failure_; }
   uint64_t failures() const { return failures_; }
@@ -75,14 +78,18 @@ class BackupScheduler {
     Catalog catalog;
     std::set<std::string> damaged;  // of the files known to be, those that it still has
     Catalog usable;                 // without them; empty if there are none
+    uint64_t damaged_bytes = 0;
+    std::optional<Faults> recorded = {};  // only at a takeover
   };
 
   void Tick();
   // The chain that reaches the entries uploaded before the last listing; null if there is none.
   const Chain* NewestChain() const;
+  bool BaseIsNeeded() const;
   bool BaseIsDue() const;
   bool RestoreTestIsDue() const;
   bool FileCheckIsDue() const;
+  bool RecheckIsDue() const;
   bool IsBusy() const { return base_ != nullptr || restore_test_ != nullptr || is_checking_; }
   // The longest retention of any member.
   absl::Duration ClusterRetention() const;
@@ -90,12 +97,17 @@ class BackupScheduler {
 
   void List();
   void OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Listed> listing);
+  // Replaces what this member remembers with what the archive says.
+  void TakeOver(const Faults& recorded);
   void BeginBulkWork();
   void BeginBase();
   void CheckFiles();
   void OnFilesChecked(absl::StatusOr<FileChecker::Findings> findings);
+  // Notices that an operator has put damaged files back.
+  void RecheckDamagedFiles();
   void OnBrokenChain(const std::string& base, const absl::Status& status);
   void OnUntested(const absl::Status& status);
+  void UpdateFaultRecords();
   void Tidy();
   void SweepUploads();
   void OnBase(const absl::StatusOr<File>& base);
@@ -116,6 +128,7 @@ class BackupScheduler {
   std::shared_ptr<const Timeline> usable_;
   std::optional<Tail> listed_tail_;  // the WalArchiver's tail before that listing
   bool is_stale_ = true;             // the archive has changed since that listing
+  bool is_taking_over_ = true;
   bool is_listing_ = false;
   bool is_tidying_ = false;
   bool is_finishing_ = false;
@@ -129,19 +142,22 @@ class BackupScheduler {
   std::unique_ptr<BaseUpload> base_;
   std::unique_ptr<RestoreTestRun> restore_test_;
   FileChecker::Findings files_;
+  uint64_t damaged_bytes_ = 0;
+  absl::Duration bulk_begun_at_;
   bool is_checking_ = false;
   bool is_checked_ = false;  // since the last base backup or restore test
   bool must_check_ = true;   // whether or not a restore test is due
   Backoff base_backoff_;
   Backoff proof_backoff_;
+  Backoff recheck_backoff_;
   Backoff repair_backoff_;              // for bases that replace a chain which does not restore
   std::string proved_base_;             // the base of the running restore test
   std::set<std::string> broken_bases_;  // their chains do not restore, despite older tests
   bool suspects_damage_ = false;
-  bool proof_is_partial_ = false;
   std::optional<absl::Time> proved_at_;
   absl::Duration next_proof_at_ = -absl::InfiniteDuration();  // the earliest scheduled test
   absl::Status proof_failure_;
+  std::string failed_base_;  // of proof_failure_, if the archive is to record it
   absl::Status base_failure_;
   uint64_t failures_ = 0;
   uint64_t losses_ = 0;

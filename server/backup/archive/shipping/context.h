@@ -16,6 +16,7 @@
 #include "server/backup/archive/catalog.h"
 #include "server/backup/archive/local_record.h"
 #include "server/backup/archive/log_file.h"
+#include "server/backup/archive/shipping/placement.h"
 #include "server/backup/archive/shipping/source.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/clock.h"
@@ -39,7 +40,6 @@ struct Options {
   uint64_t backlog_bytes_max = uint64_t{1} << 30;
   // No timeline in the archive is continued.
   bool forced_new_cluster = false;
-  int64_t forced_bump = 0;       // by which forcing has raised the revision
   std::string restore_timeline;  // --backup-restore-timeline
   bool is_encrypted = false;     // the store has a key
 
@@ -129,6 +129,8 @@ struct Context {
   std::function<std::vector<Peer>()> peers = [] { return std::vector<Peer>(); };
   // Whether the key file still holds the store's key. Blocks.
   std::function<absl::Status()> check_key = [] { return absl::OkStatus(); };
+  // Where the archive is, compared with the member's directories. Blocks.
+  std::function<Placement()> placement = [] { return Placement::kApart; };
 
   uint32_t UrlHash() const { return base::Crc32c(0, store->Description()); }
   absl::Duration now() const { return clock->Monotonic(); }

@@ -9,9 +9,11 @@
 namespace etcdd::archive {
 namespace {
 
-// A file that is damaged, gone or in cold storage says nothing about the key.
+// A file that is damaged, gone or refused says nothing about the key file. An origin lives as long
+// as its timeline, so it outlasts the KMS key and the storage class that it was written with.
 bool SaysNothing(const absl::Status& status) {
-  return absl::IsDataLoss(status) || absl::IsNotFound(status) || objects::IsInColdStorage(status);
+  return absl::IsDataLoss(status) || absl::IsNotFound(status) || absl::IsPermissionDenied(status) ||
+         objects::IsInColdStorage(status);
 }
 
 absl::Status WithRemedy(const absl::Status& status) {
@@ -36,7 +38,7 @@ absl::Status CheckEncryption(objects::ObjectStore& store, const Catalog& catalog
       absl::StrCat("timeline ", catalog.timelines.back().id.Name(), " has no file; delete it"));
   for (const std::vector<File>* files : catalog.timelines.back().generations.back().Lists()) {
     if (files->empty()) continue;
-    status = OpenFile(store, files->back(), 0).status();
+    status = ReadHeader(store, files->back(), 0).status();
     if (!SaysNothing(status)) break;
   }
   return WithRemedy(status);

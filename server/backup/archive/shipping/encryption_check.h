@@ -8,7 +8,7 @@
 
 namespace etcdd::archive {
 
-// OK if `store` reads the archive's origin records; in an archive without them, its newest files.
+// OK if `store` reads the archive's origin records, or its newest files if it gives no origin.
 // FailedPrecondition: their encryption is not that of `store`. Other errors are the store's.
 absl::Status CheckEncryption(objects::ObjectStore& store, const Catalog& catalog);
 

@@ -62,7 +62,7 @@ absl::StatusOr<FileChecker::Findings> FileChecker::Round(
     if (absl::IsDataLoss(status) || absl::IsNotFound(status))
       status = Read(*timeline, *file, cancelled);
     if (round == 0) read_bytes_ = 0;
-    if (objects::IsInColdStorage(status)) status = absl::DataLossError(status.message());
+    if (objects::IsInaccessible(status)) status = absl::DataLossError(status.message());
     if (status.ok()) {
       whole_[file->Name()] = round_;
       continue;
@@ -77,6 +77,18 @@ absl::StatusOr<FileChecker::Findings> FileChecker::Round(
     findings.whole_bases.insert(file->Name());
   }
   return findings;
+}
+
+FileChecker::Findings FileChecker::Recheck(const Catalog& catalog, Findings known,
+                                           const std::atomic<bool>& cancelled) {
+  std::erase_if(known.damaged, [&](const auto& one) {
+    const File file = ParseName(one.first).value_or(File());
+    const Timeline* timeline = catalog.Find(file.generation.timeline);
+    if (timeline == nullptr || !Read(*timeline, file, cancelled).ok()) return false;
+    if (file.kind == FileKind::kBase) known.whole_bases.insert(one.first);
+    return true;
+  });
+  return known;
 }
 
 absl::Status FileChecker::Read(const Timeline& timeline, const File& file,

@@ -37,6 +37,9 @@ class FileChecker {
   absl::StatusOr<Findings> Round(const std::vector<const Timeline*>& timelines, absl::Time since,
                                  uint64_t again_bytes, const std::atomic<bool>& cancelled);
 
+  // Reads only the damaged files of `known` again. Returns it without those that are intact.
+  Findings Recheck(const Catalog& catalog, Findings known, const std::atomic<bool>& cancelled);
+
  private:
   absl::Status Read(const Timeline& timeline, const File& file, const std::atomic<bool>& cancelled);
 

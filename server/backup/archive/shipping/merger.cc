@@ -129,7 +129,7 @@ absl::Status Merger::DeleteParts(const File& whole, const std::vector<const File
 
 absl::Status Merger::SetAside(const File& file, const absl::Status& status) {
   if (absl::IsNotFound(status)) return absl::OkStatus();  // another merger was faster
-  if (!absl::IsDataLoss(status) && !objects::IsInColdStorage(status)) return status;
+  if (!absl::IsDataLoss(status) && !objects::IsInaccessible(status)) return status;
   set_aside_.insert(file.Name());
   if (absl::IsDataLoss(status)) outcome_.damage.push_back(status);
   return absl::OkStatus();

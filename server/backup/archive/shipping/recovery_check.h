@@ -1,39 +1,28 @@
 #pragma once
 
-// A dry run of the recovery from the loss of all members. Every member makes it, with what a new
-// machine would have: its URL, its key file and --backup-restore-timeline. It passes if the plan
-// (recovery_plan.h) leads to this member's own newest writes.
+// Schedules a member's dry runs (dry_run.h): every few minutes, on request, and whenever the member
+// learns of something that may change the result.
 //
 // Confined to the loop.
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "absl/time/time.h"
 #include "server/backup/archive/shipping/backup_scheduler.h"
 #include "server/backup/archive/shipping/context.h"
+#include "server/backup/archive/shipping/dry_run.h"
 #include "server/backup/archive/shipping/wal_archiver.h"
 #include "server/base/lifetime.h"
 
 namespace etcdd::archive {
 
-// An empty text is no finding.
-struct DryRun {
-  std::optional<absl::Time> time;  // nothing: there was none yet
-  std::optional<Span> window;      // set if it has passed
-  std::string failure;
-  std::string other_cluster;  // a cluster with the same past writes to the archive, too
-  // As in replay::RecoveryPlan.
-  std::string gap;
-  std::string left_behind;
-  std::optional<int64_t> files_lost_before;  // a revision
-};
-
 class RecoveryCheck {
  public:
   // All must outlive this object.
-  RecoveryCheck(const Context* context, const WalArchiver* wal_archiver,
+  RecoveryCheck(const Context* context, WalArchiver* wal_archiver,
                 const BackupScheduler* scheduler);
   ~RecoveryCheck() { context_.loop->Cancel(timer_); }
 
@@ -42,11 +31,14 @@ class RecoveryCheck {
   bool is_checking() const { return is_wanted_ || is_running_; }
 
   const DryRun& last() const { return last_; }
+  // Whether this member reports what is true of the whole archive: it uploads, or nobody does.
+  bool speaks_for_cluster() const;
   // How often it has found that files are lost.
   uint64_t losses() const { return losses_; }
 
  private:
   void Tick();
+  Expectation MakeExpectation() const;
   // Changes when the member learns of something that may change the result. Empty: it knows of no
   // backup yet.
   std::string Circumstances() const;
@@ -54,10 +46,11 @@ class RecoveryCheck {
   void OnResult(DryRun result);
 
   const Context& context_;
-  const WalArchiver& wal_archiver_;
+  WalArchiver& wal_archiver_;
   const BackupScheduler& scheduler_;
   DryRun last_;
-  std::string circumstances_;  // of the last dry run
+  std::string circumstances_;                        // of the last dry run
+  std::optional<std::set<std::string>> contenders_;  // likewise
   bool is_wanted_ = false;
   bool is_running_ = false;
   absl::Duration begun_at_ = -absl::InfiniteDuration();

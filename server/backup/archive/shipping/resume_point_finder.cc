@@ -6,7 +6,7 @@
 #include "server/backup/archive/shipping/encryption_check.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
-#include "server/start/bootstrap_id_file.h"
+#include "server/datadir/bootstrap_id_file.h"
 
 namespace etcdd::archive {
 namespace {
@@ -46,11 +46,14 @@ absl::StatusOr<Evidence> ReadCandidates(objects::ObjectStore& store, Evidence ev
     const std::vector<File>& spare = generation->spare_logs;
     candidate.by_other = is_by_other(last) || std::any_of(spare.begin(), spare.end(), is_by_other);
     const absl::StatusOr<Tail> tail = ReadTail(store, last);
+    const bool has_retired_key =
+        absl::IsPermissionDenied(tail.status()) && !is_recorded &&
+        (objects::LacksKmsKey(tail.status()) || evidence.catalog.IsSuperseded(*timeline));
     if (tail.ok()) {
       candidate.tail = *tail;
     } else if (absl::IsDataLoss(tail.status())) {
       candidate.damage = tail.status();
-    } else if (objects::IsInColdStorage(tail.status())) {
+    } else if (objects::IsInColdStorage(tail.status()) || has_retired_key) {
       continue;  // it cannot be compared
     } else if (absl::IsFailedPrecondition(tail.status()) && timeline->origins.empty()) {
       evidence.candidates.pop_back();  // an earlier release has written it with another key
@@ -79,6 +82,7 @@ void ResumePointFinder::LookAtAll(const std::optional<Tail>& known, const Ancest
         evidence.ancestry = ancestry;
         const membership::BootstrapId bootstrap = server::StoredBootstrapId(*dir.fs, dir.paths);
         evidence.bootstrap_id = bootstrap.known() ? bootstrap.value : 0;
+        evidence.failover = server::ReadFailoverRecord(*dir.fs, dir.paths).value_or(std::nullopt);
         evidence.awaits_bootstrap_id = bootstrap.state == State::kFounding;
         ETCDD_ASSIGN_OR_RETURN(evidence.catalog, ReadCatalog(*store));
         ETCDD_RETURN_IF_ERROR(CheckEncryption(*store, evidence.catalog));

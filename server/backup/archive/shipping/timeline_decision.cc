@@ -83,6 +83,28 @@ bool MayContinue(const Evidence& evidence, const Candidate& candidate) {
   });
 }
 
+// Only the empty entries of elections follow a unique entry, so a member that lacks them has lost
+// nothing.
+bool HasAllRequestsOf(const Evidence& evidence, const Candidate& candidate) {
+  if (candidate.finding == Finding::kOwn) return true;
+  const std::optional<LocalRecord>& record = evidence.ancestry.record;
+  const Tail& tail = candidate.tail;
+  return record.has_value() && record->timeline == IdOf(candidate) &&
+         tail.unique_entry.index != 0 && tail.unique_entry.index <= record->index &&
+         tail.position.revision == record->revision;
+}
+
+// The failover that has left `parent` and bumped the revision, or null. The member may have
+// restarted since then.
+const server::FailoverRecord* BumpAfter(const Evidence& evidence, const Candidate* parent) {
+  const std::optional<server::FailoverRecord>& failover = evidence.failover;
+  if (parent == nullptr || !failover.has_value() || failover->last_revision == 0) return nullptr;
+  const bool has_left =
+      WasForcedSince(evidence, *parent) &&
+      evidence.catalog.Find(IdOf(*parent))->BootstrapId() == failover->bootstrap_id;
+  return has_left || evidence.ancestry.is_forced ? &*failover : nullptr;
+}
+
 Origin NewOrigin(const Evidence& evidence, Reason reason, const Candidate* parent) {
   Origin origin;
   origin.reason = reason;
@@ -90,26 +112,33 @@ Origin NewOrigin(const Evidence& evidence, Reason reason, const Candidate* paren
   const std::optional<LocalRecord>& record = evidence.ancestry.record;
   if (parent != nullptr) {
     origin.parent = IdOf(*parent);
-  } else if (reason == Reason::kRestore) {
+  } else if (reason == Reason::kRestore ||
+             (reason == Reason::kGap && evidence.catalog.Find(record->timeline) != nullptr)) {
+    // What is left of a timeline without its log must not count as another cluster.
     origin.parent = record->timeline;
   } else {
     return origin;
   }
-  if (parent != nullptr && (parent->finding == Finding::kOwn || reason == Reason::kGap)) {
+  if (parent != nullptr && (HasAllRequestsOf(evidence, *parent) || reason == Reason::kGap)) {
     origin.branch_index = parent->tail.position.index;
     origin.branch_revision = parent->tail.position.revision;
   } else if (record.has_value() && record->timeline == origin.parent) {
     origin.branch_index = record->index;
     origin.branch_revision = record->revision;
   }
+  const server::FailoverRecord* const bump = BumpAfter(evidence, parent);
+  const int64_t forced_at =
+      bump != nullptr ? bump->last_revision : evidence.ancestry.forced_revision;
   // The record is up to a minute old.
   if (parent != nullptr) {
     origin.branch_revision =
-        std::max(origin.branch_revision,
-                 std::min(evidence.ancestry.forced_revision, parent->tail.position.revision));
+        std::max(origin.branch_revision, std::min(forced_at, parent->tail.position.revision));
   }
   origin.first_own_revision =
       reason == Reason::kRestore ? record->restored_before : origin.branch_revision + 1;
+  if (bump != nullptr && forced_at == origin.branch_revision) {
+    origin.first_own_revision = forced_at + static_cast<int64_t>(bump->bump_revisions);
+  }
   if (const Timeline* timeline = evidence.catalog.Find(*origin.parent)) {
     origin.parent_end_index = timeline->newest.index;
     origin.parent_end_time = timeline->last_seen;

@@ -14,6 +14,7 @@
 #include "server/backup/archive/catalog.h"
 #include "server/backup/archive/local_record.h"
 #include "server/backup/archive/log_file.h"
+#include "server/datadir/failover_record.h"
 
 namespace etcdd::archive {
 
@@ -38,7 +39,7 @@ struct Ancestry {
   uint64_t start_index = 0;
   // By this entry it had published itself. A member that lagged shares more entries than it had.
   uint64_t ready_index = 0;
-  // Of a forced member: the revision at `start_index`, before any bump. 0: not reached yet.
+  // Of a forced member: the revision at `start_index`. 0: not reached yet.
   int64_t forced_revision = 0;
 };
 
@@ -46,7 +47,8 @@ struct Evidence {
   Catalog catalog;                    // its timelines need no generations and chains
   std::vector<Candidate> candidates;  // the newest first
   Ancestry ancestry;
-  uint64_t bootstrap_id = 0;  // 0: the member has none
+  std::optional<server::FailoverRecord> failover;  // the directory's last one
+  uint64_t bootstrap_id = 0;                       // 0: the member has none
   bool awaits_bootstrap_id = false;
   int64_t revision = 0;
   absl::Time now;

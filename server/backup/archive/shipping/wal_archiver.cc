@@ -65,9 +65,16 @@ void WalArchiver::WhenShipped(Shipped done) {
   }));
 }
 
+void WalArchiver::LookAgain() {
+  looks_again_ = true;
+  Wake();
+}
+
 void WalArchiver::Finish() {
   finish_at_ = source_.index();
   retry_at_ = looked_at_ = -absl::InfiniteDuration();
+  // A failover may follow, and then the record shows which entries this member shares.
+  if (tail_.has_value() && !HasBacklog()) UpdateLocalRecord();
   Step();
 }
 
@@ -76,8 +83,8 @@ bool WalArchiver::finished() const {
   return tail_.has_value() ? tail_->position.index >= finish_at_ : !source_.leads();
 }
 
-absl::Duration WalArchiver::Lag() const {
-  const uint64_t shipped = tail_.has_value() ? tail_->position.index : 0;
+absl::Duration WalArchiver::Lag(uint64_t archived_index) const {
+  const uint64_t shipped = std::max(archived_index, tail_.has_value() ? tail_->position.index : 0);
   if (shipped >= source_.index()) return absl::ZeroDuration();
   return std::max(context_.clock->Wall() - marks_.Of(shipped + 1).time, absl::ZeroDuration());
 }
@@ -107,7 +114,7 @@ bool WalArchiver::OthersMayFillGap() {
 void WalArchiver::NoteForcedRevision() {
   if (ancestry_.is_forced && ancestry_.forced_revision == 0 &&
       source_.index() >= ancestry_.start_index) {
-    ancestry_.forced_revision = source_.revision() - options_.forced_bump;
+    ancestry_.forced_revision = source_.revision();
   }
 }
 
@@ -128,7 +135,7 @@ void WalArchiver::Wake() {
 void WalArchiver::Tick() {
   timer_ = 0;
   if (HasBacklog() || busy_since_.has_value() || !store_checked_ || !origins_.empty() ||
-      (ships_ ? heartbeat_is_due_ : source_.leads())) {
+      looks_again_ || (ships_ ? heartbeat_is_due_ || must_look_at_all_ : source_.leads())) {
     timer_ = context_.loop->PostAfter(kWalArchiverTick, [this] { Tick(); });
   }
   const absl::Duration now = context_.now();
@@ -164,17 +171,20 @@ void WalArchiver::Step() {
   if (finish_at_.has_value() && finished()) return;
   if (!finish_at_.has_value() && term_ != source_.term()) SetShips(false);
   if (store_checked_ && !origins_.empty() && !must_look_at_all_) return UploadOrigin();
+  if (looks_again_) return Look(/*at_all=*/true);
   if (ships_) return StepAsShipper();
   if (HasBacklog() || source_.leads() || !origins_.empty()) StepAsFollower();
 }
 
 void WalArchiver::StepAsShipper() {
   if (!store_checked_) return CheckStore();
-  if (!HasBacklog() && !heartbeat_is_due_ && origins_.empty()) return;
+  if (!HasBacklog() && !heartbeat_is_due_ && origins_.empty() && !must_look_at_all_) return;
   const absl::Duration now = context_.now();
   const bool has_file = tail_->position.index >= tail_->generation.first_index;
   if (must_look_at_all_) return Look(/*at_all=*/true);
-  if (has_file && now - looked_at_ >= options_.shipper_look_interval) {
+  // In an archive that was emptied, a heartbeat would make a timeline that holds nothing.
+  const bool awaits_listing = !HasBacklog() && !tail_is_listed_;
+  if (has_file && (awaits_listing || now - looked_at_ >= options_.shipper_look_interval)) {
     // Whoever a follower stands in for may have begun another generation.
     return Look(/*at_all=*/!source_.leads() && !finish_at_.has_value());
   }
@@ -218,6 +228,8 @@ void WalArchiver::Look(bool at_all) {
 
 void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePoint> result) {
   looked_at_ = context_.now();
+  if (at_all) looks_again_ = false;
+  tail_is_listed_ = result.ok() && result->tail.has_value();
   // A shipper that cannot list goes on: what it writes can do no harm.
   if (!result.ok()) return EndWork(result.status());
   if (result->tail.has_value()) {
@@ -241,6 +253,11 @@ void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePoint> result) {
   }
   if (at_all && (ships_ || IsItsTurn()) && (store_checked_ || result->before_gap.has_value())) {
     must_look_at_all_ = true;
+    // If the archive has grown since the last look, the others get their full time again.
+    if (std::exchange(unconfirmed_, result->reason) != result->reason) {
+      unconfirmed_looks_ = 0;
+      gap_since_.reset();
+    }
     if ((result->others_may_continue && OthersMayFillGap()) || !IsConfirmed(*result)) {
       return EndWork(absl::AbortedError(result->reason));
     }
@@ -252,7 +269,6 @@ void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePoint> result) {
 }
 
 bool WalArchiver::IsConfirmed(const ResumePoint& result) {
-  if (std::exchange(unconfirmed_, result.reason) != result.reason) unconfirmed_looks_ = 0;
   return ++unconfirmed_looks_ >=
          (result.awaits_bootstrap_id ? kLooksForBootstrapId : kLooksBeforeGeneration);
 }
@@ -366,12 +382,14 @@ void WalArchiver::ScheduleHeartbeat() {
     ScheduleHeartbeat();
     if (!ships_ || finish_at_.has_value() || context_.now() - shipped_at_ < interval / 2) return;
     heartbeat_is_due_ = true;
+    tail_is_listed_ = false;
     Wake();
   });
 }
 
 void WalArchiver::UploadHeartbeat() {
   BeginWork();
+  tail_is_listed_ = false;
   File file;
   file.kind = FileKind::kHeartbeat;
   file.generation = tail_->generation;
@@ -414,7 +432,8 @@ void WalArchiver::UpdateLocalRecord() {
                            /*restored_before=*/0,      context_.UrlHash(),
                            options_.is_encrypted};
   const std::optional<LocalRecord> old = std::exchange(ancestry_, Ancestry{record}).record;
-  const bool is_recent = context_.now() - recorded_at_ < kHeartbeatInterval;
+  const bool is_recent =
+      !finish_at_.has_value() && context_.now() - recorded_at_ < kHeartbeatInterval;
   if (old.has_value() && old->timeline == record.timeline && is_recent) return;
   recorded_at_ = context_.now();
   context_.Run(

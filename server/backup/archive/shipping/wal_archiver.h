@@ -43,6 +43,10 @@ class WalArchiver {
   using Shipped = absl::AnyInvocable<void(absl::StatusOr<Tail>)>;
   void WhenShipped(Shipped done);
 
+  // Makes the member compare the whole archive with its log, even while the cluster is idle.
+  void LookAgain();
+  bool is_looking_again() const { return looks_again_; }
+
   // Call at shutdown. Uploads all entries applied so far at once, even on a follower.
   void Finish();
   bool finished() const;
@@ -51,8 +55,9 @@ class WalArchiver {
   bool ships() const { return ships_; }
   // The end of this member's history in the archive, as far as the member knows.
   const std::optional<Tail>& tail() const { return tail_; }
-  // The age of the oldest applied entry after the tail.
-  absl::Duration Lag() const;
+  const Ancestry& ancestry() const { return ancestry_; }
+  // The age of the oldest applied entry after the tail, and after `archived_index`.
+  absl::Duration Lag(uint64_t archived_index = 0) const;
   // The error of the last attempt, or OK.
   const absl::Status& failure() const { return failure_; }
   uint64_t shipped_bytes() const { return shipped_bytes_; }
@@ -120,6 +125,8 @@ class WalArchiver {
   bool heartbeat_is_due_ = false;
   bool finish_failed_ = false;
   bool must_look_at_all_ = true;  // the tail may be wrong
+  bool looks_again_ = false;
+  bool tail_is_listed_ = false;  // for the next attempt at a heartbeat
   Ancestry ancestry_;
   std::vector<Origin> origins_;  // the tail's timeline lacks them
   std::optional<File> last_step_;

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "server/backup/objects/messages.h"
@@ -37,6 +38,7 @@ constexpr KnownRefusal kKnownRefusals[] = {
     {"BadDigest", Code::kUnavailable, ""},
     {"IDPCommunicationError", Code::kUnavailable, ""},
     {"IncompleteBody", Code::kUnavailable, ""},
+    {"KMS.ThrottlingException", Code::kUnavailable, ""},
     {"OperationAborted", Code::kUnavailable, ""},
     {"QuotaExceeded", Code::kUnavailable, "; raise the bucket's quota"},  // of Ceph
     {"RequestTimeout", Code::kUnavailable, ""},
@@ -46,9 +48,20 @@ constexpr KnownRefusal kKnownRefusals[] = {
     {"XMinioAdminBucketQuotaExceeded", Code::kUnavailable, "; raise the bucket's quota"},
 };
 
-KnownRefusal Classify(int status, std::string_view name) {
+// AWS has codes such as KMS.DisabledException, and MinIO such as kms:KeyNotFound. A policy's
+// refusal is a plain AccessDenied, whose message names the action.
+bool IsAboutKmsKey(const ServiceError& error) {
+  return absl::StartsWithIgnoreCase(error.code, "kms") ||
+         (error.code == "AccessDenied" && absl::StrContains(error.message, "perform: kms:"));
+}
+
+KnownRefusal Classify(int status, const ServiceError& error) {
+  const std::string_view name = error.code;
   for (const KnownRefusal& known : kKnownRefusals) {
     if (known.name == name) return known;
+  }
+  if (status < 500 && status != 429 && IsAboutKmsKey(error)) {
+    return {name, Code::kPermissionDenied, kKmsKeyRemedy};
   }
   if (status == 401 || status == 403 || name == "AccessDenied") {
     return {name, Code::kPermissionDenied, "; check the credentials and their permissions"};
@@ -64,7 +77,7 @@ KnownRefusal Classify(int status, std::string_view name) {
 
 absl::Status ExplainRefusal(const HttpAnswer& answer, const ServiceError& error,
                             std::initializer_list<std::string_view> secrets) {
-  const KnownRefusal known = Classify(answer.status, error.code);
+  const KnownRefusal known = Classify(answer.status, error);
   std::string words = error.code;
   if (!error.message.empty()) absl::StrAppend(&words, ": ", error.message);
   if (const std::string region = answer.Header("x-amz-bucket-region");

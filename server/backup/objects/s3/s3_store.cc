@@ -31,14 +31,19 @@ class S3Store final : public ObjectStore {
     const std::string probe = KeyOf(".probe");
     ETCDD_ASSIGN_OR_RETURN(const bool exists, HasKey(probe));
     if (access == Access::kRead) return absl::OkStatus();
-    // A locked bucket refuses to overwrite it, also where another member was a moment quicker.
-    if (!exists) {
-      const auto upload = NewUpload(&client_, probe);
-      ETCDD_RETURN_IF_ERROR(upload->Append("probe"));
-      absl::Status written = upload->Commit();
-      if (absl::IsUnavailable(written)) return written;
-      if (!written.ok() && !HasKey(probe).value_or(false)) return written;
+    if (exists) {
+      // An old probe may have a retired KMS key, so that refusal says nothing about new objects.
+      absl::Status read = ReadAndRemoveProbe(probe);
+      if (LacksKmsKey(read)) return absl::OkStatus();
+      // Not every server names the key as the cause. A new probe settles it.
+      if (!absl::IsPermissionDenied(read)) return read;
     }
+    const auto upload = NewUpload(&client_, probe);
+    ETCDD_RETURN_IF_ERROR(upload->Append("probe"));
+    absl::Status written = upload->Commit();
+    if (absl::IsUnavailable(written)) return written;
+    // A locked bucket refuses to overwrite it, if another member was a moment quicker.
+    if (!written.ok() && !HasKey(probe).value_or(false)) return written;
     return ReadAndRemoveProbe(probe);
   }
 
@@ -68,8 +73,13 @@ class S3Store final : public ObjectStore {
   }
 
   absl::StatusOr<std::unique_ptr<ObjectReader>> NewReader(std::string_view name) override {
+    return NewHeadReader(name, kRangeBytes);
+  }
+
+  absl::StatusOr<std::unique_ptr<ObjectReader>> NewHeadReader(std::string_view name,
+                                                              size_t bytes) override {
     ETCDD_RETURN_IF_ERROR(CheckName(name));
-    return NewDownload(&client_, KeyOf(name));
+    return NewDownload(&client_, KeyOf(name), std::max<size_t>(bytes, 1));
   }
 
   absl::StatusOr<std::unique_ptr<ObjectWriter>> NewWriter(std::string_view name) override {

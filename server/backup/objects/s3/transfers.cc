@@ -12,7 +12,6 @@
 namespace etcdd::objects {
 namespace {
 
-constexpr uint64_t kRangeBytes = uint64_t{4} << 20;
 constexpr size_t kPartsMax = 10000;
 // Tells which upload made an object.
 constexpr const char* kUploadMarkHeader = "x-amz-meta-upload";
@@ -28,16 +27,16 @@ class Download final : public ObjectReader {
  public:
   Download(BucketClient* client, std::string key) : client_(client), key_(std::move(key)) {}
 
-  absl::Status Fetch() {
+  absl::Status Fetch(uint64_t bytes) {
     piece_ = std::string();
-    return client_->Call(RangeRequest(key_, fetched_, kRangeBytes),
+    return client_->Call(RangeRequest(key_, fetched_, bytes),
                          [this](HttpAnswer& answer) { return Take(answer); });
   }
 
   absl::StatusOr<std::string_view> Next() override {
     if (std::exchange(begun_, true)) {
       if (fetched_ == size_) return std::string_view();
-      ETCDD_RETURN_IF_ERROR(Fetch());
+      ETCDD_RETURN_IF_ERROR(Fetch(kRangeBytes));
     }
     return std::string_view(piece_);
   }
@@ -216,9 +215,10 @@ class Upload final : public ObjectWriter {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<ObjectReader>> NewDownload(BucketClient* client, std::string key) {
+absl::StatusOr<std::unique_ptr<ObjectReader>> NewDownload(BucketClient* client, std::string key,
+                                                          uint64_t first_range_bytes) {
   auto download = std::make_unique<Download>(client, std::move(key));
-  ETCDD_RETURN_IF_ERROR(download->Fetch());
+  ETCDD_RETURN_IF_ERROR(download->Fetch(first_range_bytes));
   return download;
 }
 

@@ -3,6 +3,7 @@
 // An object on its way from or to a bucket, in pieces that are each one request. So a failure
 // repeats one piece, and no connection waits for a slow caller.
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -12,10 +13,13 @@
 
 namespace etcdd::objects {
 
+inline constexpr uint64_t kRangeBytes = uint64_t{4} << 20;
+
 // `client` must outlive these. `key` begins with the prefix.
 
 // Reads ranges, the first one at once. Unavailable when the object is replaced meanwhile.
-absl::StatusOr<std::unique_ptr<ObjectReader>> NewDownload(BucketClient* client, std::string key);
+absl::StatusOr<std::unique_ptr<ObjectReader>> NewDownload(BucketClient* client, std::string key,
+                                                          uint64_t first_range_bytes);
 
 // One PUT for a short object, a multipart upload for a long one.
 std::unique_ptr<ObjectWriter> NewUpload(BucketClient* client, std::string key);

@@ -51,7 +51,7 @@ class FakeMember final : public Source {
         [this](const Timeline&, const Chain&, const std::atomic<bool>&) -> absl::StatusOr<Tested> {
           ++proofs;
           if (!proof_result.ok()) return proof_result;
-          return Tested::kReplayed;
+          return tested;
         },
         directory, &loop_, [this] { return peers; }});
   }
@@ -67,8 +67,8 @@ class FakeMember final : public Source {
   int64_t revision() const override { return static_cast<int64_t>(log.size()); }
   int64_t compact_revision() const override { return compacted; }
   uint64_t keys() const override { return log.size(); }
-  bool ready() const override { return true; }
-  bool keeps_up() const override { return true; }
+  bool ready() const override { return is_ready; }
+  bool keeps_up() const override { return is_ready; }
   bool leads() const override { return is_leader; }
   uint64_t term() const override { return log.back().term; }
   int rank() const override { return 0; }
@@ -112,6 +112,8 @@ class FakeMember final : public Source {
   uint64_t fingerprint = 1;
   uint64_t cluster = 0xc1;
   bool is_leader = false;
+  bool is_ready = true;
+  Tested tested = Tested::kReplayed;
   bool has_majority = true;
   absl::Status proof_result;
   int proofs = 0;

@@ -42,6 +42,21 @@ class Recovery : public Shipping {
     WriteOn(b_, 1, 1);
     return old;
   }
+  void Elect(FakeMember& winner) {
+    const raft::Entry empty{raft::EntryType::kNormal, b_.term() + 1, b_.index() + 1, {}};
+    for (FakeMember* member : {&a_, &b_}) {
+      member->is_leader = member == &winner;
+      member->Apply(empty);
+    }
+    Wait(5);
+  }
+  void Deny(Operation denied, const std::string& part_of_name) {
+    bucket_.SetFaults([=](Operation operation, std::string_view name) {
+      return operation == denied && name.find(part_of_name) != std::string_view::npos
+                 ? Fault::kDenied
+                 : Fault::kNone;
+    });
+  }
   void AcceptLossOfB() {
     const Catalog catalog = CatalogOf(bucket_);
     for (const Origin& one :
@@ -61,6 +76,19 @@ TEST_F(Recovery, PruningAndALongerRetentionAreNoGapButDeletedFilesAre) {
   EXPECT_THAT(Ask(a_).gap, HasSubstr("have not expired"));
   Wait(1100);
   EXPECT_EQ(a_.status().dry_run.gap, "");
+}
+
+TEST_F(Recovery, ThePeriodDoesNotEndAtATimeThatAClockStepHides) {
+  Start();
+  Write(3, 1);
+  const Period before = Ask(a_).period.value();
+  EXPECT_EQ(before.from, Only().chains.at(0).base.end.time);
+  EXPECT_EQ(before.to, Only().newest.time);
+  clock_.JumpWall(-absl::Seconds(20));
+  Write(1, 1);
+  EXPECT_LT(Ask(a_).period.value().to, before.to);
+  Write(5, 10);
+  EXPECT_GT(Ask(a_).period.value().to, before.to);
 }
 
 TEST_F(Recovery, ABaseThatDoesNotOpenAndAnEmptyLogFileAreFoundAtOnce) {
@@ -83,7 +111,7 @@ TEST_F(Recovery, AMovedAndForcedMemberCanTakeThePlaceOfItsParent) {
   b_.fingerprint = 2;
   b_.Start(forced);
   WriteOn(b_, 3, 1);
-  EXPECT_THAT(Ask(b_).failure, HasSubstr("--accept-loss"));
+  EXPECT_EQ(Ask(b_).rival.value().kind, Rival::Kind::kParent);
   AcceptLossOfB();
   EXPECT_EQ(Ask(b_).failure, "");
 }
@@ -155,12 +183,13 @@ TEST_F(Recovery, AnOldSiteThatReturnsKeepsItsOwnBackupsAndBothSitesReportIt) {
     EXPECT_THAT(site->status().dry_run.other_cluster, HasSubstr("another one wrote"));
     EXPECT_EQ(site->status().dry_run.gap, "");
   }
+  EXPECT_EQ(Ask(a_).rival.value().kind, Rival::Kind::kSuccessor);
   a_.archiver.reset();
   const uint64_t files = CatalogOf(bucket_).Find(old)->files;
   WriteOn(b_, 20, 1);
   EXPECT_EQ(TimelineNamed(CatalogOf(bucket_), old.Name()).files, files);
   EXPECT_EQ(Ask(b_).other_cluster, "");
-  EXPECT_THAT(Ask(b_).failure, HasSubstr(b_.status().timeline + " --accept-loss"));
+  EXPECT_EQ(Ask(b_).rival.value().kind, Rival::Kind::kParent);
   AcceptLossOfB();
   EXPECT_EQ(Ask(b_).failure, "");
 }
@@ -182,6 +211,108 @@ TEST_F(Recovery, AFollowerStaysWithinItsUsualLagWithRareUploads) {
     Write(1, 7);
     ASSERT_LE(b_.status().lag, b_.status().usual_lag_max);
   }
+}
+
+TEST_F(Recovery, ErrorsThatAnotherLeaderHasMendedDoNotComeBack) {
+  Deny(Operation::kCommit, "/base/");
+  Start();
+  ASSERT_FALSE(a_.status().base_failure.ok());
+  Elect(b_);
+  b_.proof_result = absl::ResourceExhaustedError("no scratch space");
+  bucket_.SetFaults(nullptr);
+  Wait(3000);
+  ASSERT_FALSE(b_.status().proof_failure.ok());
+  Elect(a_);
+  EXPECT_TRUE(a_.status().base_failure.ok());
+  Elect(b_);
+  EXPECT_TRUE(b_.status().proof_failure.ok());
+  EXPECT_TRUE(Only().faults.empty());
+}
+
+TEST_F(Recovery, AFailedRestoreTestOutlastsARestartUntilOnePasses) {
+  Start();
+  a_.proof_result = absl::ResourceExhaustedError("no scratch space");
+  Wait(6 * 3600 + 10);
+  a_.proof_result = absl::OkStatus();
+  a_.bulk.Hold(true);
+  a_.Start();
+  Wait(5);
+  EXPECT_FALSE(a_.status().proof_failure.ok());
+  a_.bulk.Hold(false);
+  Wait(5);
+  EXPECT_TRUE(a_.status().proof_failure.ok());
+}
+
+TEST_F(Recovery, ANewLeaderKnowsADamagedFileAtOnceAndNoticesThatItIsPutBack) {
+  Start(Short(1000));
+  Write(5, 10);
+  const std::string name = Only().generations[0].logs.at(2).Name();
+  const std::string bytes = bucket_.Objects().at(name);
+  bucket_.Set(name, std::string(bytes.size(), 'x'));
+  Start();
+  const DryRun before = Ask(a_);
+  ASSERT_NE(before.gap, "");
+  b_.bulk.Hold(true);
+  Elect(b_);
+  EXPECT_EQ(b_.status().damaged_files, 1u);
+  EXPECT_EQ(Ask(b_).window.value().first, before.window.value().first);
+  b_.bulk.Hold(false);
+  Wait(100);
+  bucket_.Set(name, bytes);
+  Wait(15);
+  EXPECT_EQ(b_.status().damaged_files, 0u);
+  EXPECT_EQ(b_.status().dry_run.gap, "");
+  EXPECT_TRUE(Only().faults.empty());
+}
+
+TEST_F(Recovery, ABackupThatWasOnlyReadStaysUntestedUntilAMemberReplaysIt) {
+  a_.tested = Tested::kRead;
+  Start();
+  a_.bulk.Hold(true);
+  Start();
+  EXPECT_TRUE(a_.status().proof_is_partial);
+  a_.bulk.Hold(false);
+  Wait(100);
+  EXPECT_EQ(a_.proofs, 2);
+  Elect(b_);
+  EXPECT_FALSE(b_.status().proof_is_partial);
+}
+
+TEST_F(Recovery, AnIdleClusterBeginsOneTimelineInAnEmptiedArchive) {
+  Start(Short(20));
+  Wait(10);
+  for (const bool keeps_heartbeats : {false, true}) {
+    for (const auto& [name, bytes] : bucket_.Objects()) {
+      if (!keeps_heartbeats || !name.ends_with(".heartbeat")) bucket_.Erase(name);
+    }
+    Wait(15);
+    EXPECT_EQ(CatalogOf(bucket_).timelines.size(), keeps_heartbeats ? 2u : 1u);
+    for (FakeMember* member : {&a_, &b_}) {
+      const DryRun run = Ask(*member);
+      EXPECT_EQ(run.failure + run.other_cluster, "");
+      EXPECT_EQ(run.timeline, a_.status().timeline);
+    }
+  }
+}
+
+TEST_F(Recovery, AnArchiveThatIsAheadOfAMemberDoesNotLag) {
+  Start();
+  Write(1, 0);
+  b_.has_majority = false;
+  WriteOn(a_, 6, 0);
+  EXPECT_EQ(b_.status().lag, absl::ZeroDuration());
+  b_.is_ready = false;
+  b_.Start();
+  Wait(60);
+  EXPECT_EQ(b_.status().lag, absl::ZeroDuration());
+  EXPECT_EQ(b_.status().revisions_behind, 6);
+}
+
+TEST_F(Recovery, AnOriginThatIsRefusedStopsNoUpload) {
+  Start();
+  Deny(Operation::kOpen, "/origin/");
+  Start();
+  EXPECT_EQ(Only().newest.index, a_.index());
 }
 
 TEST_F(Recovery, ALargeLogThatCannotBeDeletedIsMergedTakenOverAndChecked) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "server/backup/replay/check_files.h"
+#include "server/backup/replay/compressed_file.h"
 #include "server/backup/replay/read_chain.h"
 #include "server/backup/replay/verify.h"
 #include "tests/server/backup/replay/archived_member.h"
@@ -317,6 +318,29 @@ TEST_F(ReplayTest, ReadingAChainFindsEachDamagedOrMissingFileAndAnotherLog) {
   ++chain.end.digest;
   EXPECT_TRUE(absl::IsDataLoss(read()));
   EXPECT_FALSE(fs_->Exists(scratch_.Path("b")));
+}
+
+TEST(CompressedFileTest, ReadsAnyRangeAndTakesLittleSpace) {
+  testing::FaultFileSystem disk;
+  const auto file = NewCompressedFile(disk.Open("/file", base::OpenMode::kTruncate).value());
+  std::string content;
+  for (const size_t size : {0, 1, (128 << 10) - 1, 300'000, 77}) {
+    std::string piece;
+    while (piece.size() < size) absl::StrAppend(&piece, piece.size(), std::string(999, 'v'));
+    piece.resize(size);
+    ASSERT_EQ(file->WriteAt(content.size(), piece), absl::OkStatus());
+    content += piece;
+    ASSERT_EQ(file->Size().value(), content.size());
+    for (const size_t offset : {content.size(), content.size() / 2, size_t{0}}) {
+      for (const size_t length : {0, 4096, 1 << 20}) {
+        ASSERT_EQ(file->ReadAt(offset, length, &piece), absl::OkStatus());
+        ASSERT_TRUE(piece == content.substr(offset, length)) << offset << " " << length;
+      }
+    }
+  }
+  EXPECT_LT(disk.used_bytes(), content.size() / 20);
+  disk.Corrupt("/file", 0, 1);
+  EXPECT_TRUE(absl::IsInternal(file->ReadAt(0, 1, &content)));
 }
 
 TEST_F(ReplayTest, TheUnpackedBaseIsSyncedInStepsOnlyWhereThatIsAskedFor) {

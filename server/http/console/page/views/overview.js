@@ -1,9 +1,10 @@
-// Conditions, members, the last hour and backups. The member diagnoses; the page only shows it.
+// Conditions, the three answers, members, the last hour and backups. The member diagnoses; the page
+// only shows it.
 
 import {read} from '../api.js';
 import {escaped, fromBase64} from '../bytes.js';
 import {badge, bar, card, facts, fill, h, note, table} from '../dom.js';
-import {big, count, duration, hexId, moment, rounded, size} from '../format.js';
+import {big, count, counted, duration, hexId, moment, rounded, size} from '../format.js';
 import {Plot} from '../plot.js';
 import {loaded} from '../tasks.js';
 
@@ -22,17 +23,67 @@ function nameOf(member) {
   return escaped(fromBase64(member.name)) || hexId(member.id);
 }
 
-/** @param {Message} overview @param {Message} condition */
-function conditionItem(overview, {name, severity, member_id: id, since, cause, detail, remedy}) {
-  const member = overview.members.find((/** @type {Message} */ each) => each.id === id) || {id};
-  const age = Math.max(Number(overview.time) - Number(since), 1);
+/**
+ * @param {Message[]} items
+ * @param {(item: Message) => string} keyOf
+ * @returns {Message[][]} the groups, in the order of their first items
+ */
+function grouped(items, keyOf) {
+  return [...new Set(items.map(keyOf))].map((key) => items.filter((item) => keyOf(item) === key));
+}
+
+/** @param {string} text in which commands stand between backticks */
+function withCode(text) {
+  return String(text).split('`').map((part, i) => i % 2 ? h('code', {}, part) : part);
+}
+
+/** @param {Message} overview @param {Message[]} conditions */
+function membersWith(overview, conditions) {
+  /** @type {Message[]} */
+  const members = overview.members;
+  return conditions.map(({member_id: id}) =>
+    id ? nameOf(members.find((each) => each.id === id) || {id}) : 'Cluster').join(', ');
+}
+
+/** @param {Message} overview @param {Message[]} shared one fault, on one or more members */
+function faultItem(overview, shared) {
+  const {name, severity, cause, remedy} = shared[0];
+  const since = Math.min(...shared.map((each) => Number(each.since || Infinity)));
+  const age = Math.max(Number(overview.time) - since, 1);
+  const details = grouped(shared, (each) => each.detail);
   return h('li', {}, badge(String(severity || 'unknown').toLowerCase(), COLORS[severity]),
     h('div', {},
-      h('p', {}, h('strong', {}, `${id ? nameOf(member) : 'Cluster'}: ${cause}`)),
-      detail && h('p', {}, detail),
-      h('p', {}, h('span', {class: 'note'}, 'Remedy: '),
-        ...String(remedy).split('`').map((part, i) => i % 2 ? h('code', {}, part) : part)),
-      h('small', {}, name, since && `, since ${moment(since)} (${duration(age)})`)));
+      h('p', {}, h('strong', {}, `${membersWith(overview, shared)}: ${cause}`)),
+      ...details.map((alike) => alike[0].detail && h('p', {},
+        details.length > 1 && `${membersWith(overview, alike)}: `, ...withCode(alike[0].detail))),
+      h('p', {}, h('span', {class: 'note'}, 'Remedy: '), ...withCode(remedy)),
+      h('small', {}, name, since < Infinity && `, since ${moment(since)} (${duration(age)})`)));
+}
+
+/** @param {string} question @param {Message} answer @param {string[]} extent of a yes */
+function answerCard(question, answer, ...extent) {
+  const words = answer.verdict === 'YES' ?
+    [badge('yes', 'good'), ...extent.map((part) => h('span', {}, part))] :
+    [answer.verdict === 'NO' ? badge('no', 'warn') : badge('not checked')];
+  return card(question, h('div', {class: 'line'}, ...words), h('small', {}, answer.evidence));
+}
+
+/** @param {Message} overview */
+function answerCards({answers, failures_tolerated: spare}) {
+  if (!answers) return note('This member runs etcdd 1.1 or older. Ask etcddutl doctor for more.');
+  return h('div', {class: 'columns answers'},
+    answerCard('A member may fail', answers.failure, `${counted(spare, 'member')} at a time`),
+    answerCard('A member that loses its disk comes back', answers.rejoin),
+    answerCard('Restore if all disks are lost', answers.restore,
+      `from ${moment(answers.restore_from)}`, `to ${moment(answers.restore_to)}`));
+}
+
+/** @param {Message[]} members @returns each note once, with the members that have it */
+function memberNotes(members) {
+  const all = members.flatMap((member) => ((member.vitals || {}).notes || []).map(
+    (/** @type {string} */ text) => ({name: nameOf(member), text})));
+  return grouped(all, ({text}) => text).map((alike) =>
+    note(`Note on ${alike.map(({name}) => name).sort().join(', ')}: `, ...withCode(alike[0].text)));
 }
 
 /** @param {string} why */
@@ -50,14 +101,16 @@ function verdict(overview) {
   const worst = Object.keys(COLORS).find(
     (severity) => conditions.some((condition) => condition.severity === severity));
   const color = worst ? COLORS[worst] : conditions.length > 0 ? 'unknown' : 'good';
-  return h('section', {class: `verdict ${color}`}, h('h1', {}, overview.summary),
-    conditions.length > 0 &&
-      h('ul', {}, ...conditions.map((condition) => conditionItem(overview, condition))));
+  const faults = grouped(conditions, ({name, remedy}) => `${name} ${remedy}`);
+  return h('div', {class: 'stack'},
+    h('section', {class: `verdict ${color}`}, h('h1', {}, overview.summary),
+      faults.length > 0 && h('ul', {}, ...faults.map((shared) => faultItem(overview, shared)))),
+    answerCards(overview), ...memberNotes(overview.members));
 }
 
 /** @param {Element} shown @returns {string} its text, without the times */
 function wordsOf(shown) {
-  return Array.from(shown.querySelectorAll('h1, p'), (each) => each.textContent).join();
+  return Array.from(shown.querySelectorAll('h1, p, .badge'), (each) => each.textContent).join();
 }
 
 /** @param {Message} overview @param {Message} vitals @returns {bigint} entries not yet applied */
@@ -67,6 +120,11 @@ function lagOf(overview, vitals) {
     if (other && big(other.commit_index) > newest) newest = big(other.commit_index);
   }
   return newest - big(vitals.applied_index);
+}
+
+/** @param {Message} vitals of a standby */
+function standbyLag({standby_lag_seconds: seconds = 0}) {
+  return h('small', {}, seconds < 0 ? 'has not caught up' : `at most ${duration(seconds)}`);
 }
 
 /** @param {string | undefined} used @param {string | undefined} limit */
@@ -83,9 +141,11 @@ function memberRow(overview, member) {
     .filter((alarm) => alarm.memberID === member.id).map(({alarm}) => badge(alarm, 'bad'));
   const role = [!member.is_reachable ? badge('unreachable', 'bad') :
     member.id === overview.leader ? badge('leader', 'good') :
-      badge(member.is_learner ? 'learner' : 'follower'), ...alarms];
-  if (!vitals) return [name, role, member.is_reachable && 'etcd, or older', '', '', '', ''];
-  return [name, role, vitals.version, count(lagOf(overview, vitals)),
+      badge(vitals && vitals.is_standby ? 'standby' : member.is_learner ? 'learner' : 'follower'),
+  ...alarms];
+  if (!vitals) return [name, role, '', member.is_reachable && 'etcd, or older', '', '', '', ''];
+  return [name, role, count(vitals.leader_priority), vitals.version,
+    [count(lagOf(overview, vitals)), vitals.is_standby && standbyLag(vitals)],
     vitals.disk_is_stalled ? badge('stalled', 'bad') :
       vitals.sync_seconds ? duration(vitals.sync_seconds) : 'idle',
     use(vitals.size_bytes, vitals.quota_bytes),
@@ -101,8 +161,6 @@ function backups(members) {
   const backup = all.find((each) => each.is_shipping);
   if (!backup) return note('Unknown: none of the members that answer is writing the backup.');
   return facts([
-    ['Restorable from', backup.oldest_time ? moment(backup.oldest_time) : 'nothing yet'],
-    ['Restorable to', backup.newest_time && moment(backup.newest_time)],
     ['Lag', backup.lag_seconds ? duration(backup.lag_seconds) : 'none'],
     ['Last passed restore test', backup.proof_time ? moment(backup.proof_time) : 'none yet'],
   ]);
@@ -152,7 +210,8 @@ export function showOverview(_, signal) {
         plot.draw(series(overview.members, pick), Number(overview.time));
       }
     }
-    const headings = ['Member', 'Role', 'Version', '#Lag', '#Disk sync', 'Size', 'Memory'];
+    const headings =
+      ['Member', 'Role', '#Priority', 'Version', '#Lag', '#Disk sync', 'Size', 'Memory'];
     const rows = overview.members.map((/** @type {Message} */ each) => memberRow(overview, each));
     return [card('Members', table(headings, rows, '')), plotCards,
       card('Backups', backups(overview.members))];

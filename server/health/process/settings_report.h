@@ -13,13 +13,16 @@
 namespace etcdd::server {
 
 // Those that all members should have alike. Requires: `vitals` has the quota.
-void AddSettings(const Config& config, const LocalMember& member, v1::Vitals* vitals);
+void AddSettings(const Config& config, const SettingsFiles& files, const LocalMember& member,
+                 v1::Vitals* vitals);
 // Adds to each link whether this member would add the other one again after a disk loss.
 void AddAdmissions(LocalMember* member, Members* members, const Versions* versions,
                    v1::Vitals* vitals);
 // `replaced_at`: as in RunHistory.
-void AddNotes(const Config& config, const LocalMember& member, absl::Time replaced_at,
-              v1::Vitals* vitals);
-void ReportPeerPort(const Config& config, const LocalMember& member, base::Conditions* out);
+void AddNotes(const Config& config, const SettingsFiles& files, const LocalMember& member,
+              absl::Time replaced_at, v1::Vitals* vitals);
+// Changed files, open peer listeners, and addresses that would lead a restore astray.
+void ReportSettings(const Config& config, const SettingsFiles& files, const LocalMember& member,
+                    base::Conditions* out);
 
 }  // namespace etcdd::server

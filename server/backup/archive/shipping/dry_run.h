@@ -1,0 +1,84 @@
+#pragma once
+
+// A dry run of the recovery from the loss of all members, with what a new machine would have: the
+// member's URL, its key file and --backup-restore-timeline. It passes if the plan (recovery_plan.h)
+// leads to this member's own newest writes. It lists the archive, and reads three headers.
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/time/time.h"
+#include "server/backup/archive/catalog.h"
+#include "server/backup/archive/shipping/context.h"
+#include "server/backup/archive/shipping/recorded_faults.h"
+#include "server/backup/objects/object_store.h"
+
+namespace etcdd::archive {
+
+// What the member knew before the listing, and the listing must therefore show.
+struct Expectation {
+  Options options;
+  absl::Time now;
+  std::optional<Tail> tail;
+  // Of the data directory, for a member that lacks the quorum to find its tail.
+  std::optional<TimelineId> recorded_timeline;
+  uint64_t bootstrap_id = 0;  // likewise
+  std::vector<Peer> peers;
+  std::set<std::string> damaged;
+  // No member has findings of its own about the files, so the recorded faults count.
+  bool trusts_records = false;
+  // An encrypted header costs 64 KiB. Without this, only the permission and the key are tested.
+  bool reads_headers = true;
+};
+
+// A timeline that a restore could take in place of the member's.
+struct Rival {
+  enum class Kind : uint8_t {
+    kParent,     // this cluster was forced or restored from it, and it went on
+    kEarlier,    // it was there before this cluster, so it may be the real backup
+    kSuccessor,  // a failover has replaced this cluster with it
+    kOther,      // of a test system, a clone or a failed attempt
+  };
+
+  std::string timeline;
+  Kind kind = Kind::kOther;
+  bool has_base = false;
+  bool is_live = false;  // it was written a moment ago
+};
+
+// The first and the last time of a window that a restore is known to accept.
+struct Period {
+  absl::Time from;
+  absl::Time to;
+};
+
+// An empty text is no finding.
+struct DryRun {
+  std::optional<absl::Time> time;  // nothing: there was none yet
+  std::optional<Span> window;      // set if it has passed
+  std::optional<Period> period;    // of the window, unless clock steps leave it no such time
+  std::string failure;
+  std::optional<Rival> rival;  // if that is the failure
+  std::string other_cluster;   // a cluster with the same past writes to the archive, too
+  Placement placement = Placement::kApart;
+
+  std::string timeline;  // the member's; empty: it was not found
+  // The timelines that have a log, if the member's is gone or is not the one that a restore takes.
+  std::optional<std::set<std::string>> contenders;
+  std::optional<File> proof;  // the last restore test of a base that is still there
+  Faults recorded;
+
+  // As in replay::RecoveryPlan.
+  std::string gap;
+  std::string left_behind;
+  std::vector<std::string> left_timelines;
+  std::optional<int64_t> files_lost_before;  // a revision
+};
+
+// Sets all but `time` and `placement`. Blocks; thread-safe.
+DryRun MakeDryRun(objects::ObjectStore& store, Expectation expected);
+
+}  // namespace etcdd::archive

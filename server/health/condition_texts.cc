@@ -1,0 +1,170 @@
+#include "server/health/condition_texts.h"
+
+#include <array>
+#include <cstddef>
+
+namespace etcdd::server {
+
+absl::Span<const ConditionText> ConditionTexts() {
+  using enum ConditionText::Severity;
+  // Scripts and alerts use the names, so they never change.
+  static constexpr auto kTexts = std::to_array<ConditionText>({
+      {"corruption_alarm", kCritical,
+       "The member holds other data than the rest, so the cluster refuses reads and writes.",
+       "Stop the member, and keep a copy of its data directory. Replace the member "
+       "(docs/damage.md), then run `etcdctl alarm disarm`."},
+      {"certificate_expired", kCritical,
+       "A certificate is not valid at this time, so new TLS connections fail.",
+       "Replace the file; the member needs no restart (docs/security.md, \"Renewal\")."},
+      {"disk_stalled", kCritical, "The disk does not answer, so requests through this member fail.",
+       "Repair the disk, or stop the member (docs/operations.md, \"A slow disk\")."},
+      {"disk_full", kCritical, "The disk is full, so the member refuses puts.",
+       "Free space on the disk, or enlarge it. The member then goes on by itself."},
+      {"audit_log_refuses_requests", kCritical,
+       "The audit log cannot be written, so changes through this member wait and fail.",
+       "Make room for --audit-log-path, or repair its disk (docs/audit.md)."},
+      {"key_memory_full", kCritical,
+       "The member's memory is full, so it refuses new leases first, and then new keys.",
+       "Raise the memory limit (docs/memory.md). Or free what takes the most: revoke leases, "
+       "delete keys and compact, or delete users and roles."},
+      {"nospace_alarm", kCritical,
+       "The alarm NOSPACE is in force, so the cluster refuses new data.",
+       "If a member reports disk_full, free space on its disk. Otherwise raise "
+       "--quota-backend-bytes, or delete keys and compact. Then run `etcdctl defrag --cluster "
+       "--command-timeout 10m` and `etcdctl alarm disarm` (docs/operations.md, \"A full "
+       "database\")."},
+      {"two_clusters", kCritical, "Two clusters run, so clients may see different data.",
+       "Check --endpoints. Stop all members of the wrong cluster, and move their data directories "
+       "away. Keep those: they may hold writes that the other cluster lacks."},
+      {"other_cluster", kCritical,
+       "The member is alone in its cluster, and a member of its --initial-cluster runs in another.",
+       "Correct --initial-cluster if it is wrong. If the member's data is left over, stop it and "
+       "move its data directory away. Keep that: it may hold writes that the cluster lacks."},
+      {"standby_corrupt", kWarning,
+       "The standby holds other data than the voters, so it refuses requests.",
+       "Do not fail over to it. Stop it, move its data directory away, and start it again."},
+      {"member_unreachable", kWarning, "The member does not answer.",
+       "Start it, or check its network. If it waits, do what the detail says. If its data is lost, "
+       "replace it; that needs a quorum (docs/membership.md)."},
+      {"endpoint_unreachable", kWarning, "An endpoint does not serve clients.",
+       "If its member waits, its /readyz tells why. Otherwise check its member, its network and "
+       "its certificate, or remove it from --endpoints."},
+      {"peer_link_down", kWarning, "The member cannot reach another one that runs.",
+       "Check the network, names and peer certificates between the two."},
+      {"member_waits", kCritical,
+       "The member serves no clients: it waits for its peers, or converts, restores or repairs "
+       "data. It may also wait for free disk space.",
+       "Do what the detail says. Otherwise it goes on by itself (docs/auto-membership.md)."},
+      {"no_quorum", kCritical,
+       "Too few voters answer: the cluster is down, or this member is cut off.",
+       "Bring the others back; that loses no write. If they are lost for good, stop a surviving "
+       "member or a standby, and run `etcddutl failover --env-file /etc/default/etcdd --dry-run` "
+       "on its machine; name its settings file if that is elsewhere. Check that it has the most "
+       "writes, then repeat it without --dry-run (docs/sites.md)."},
+      {"no_leader", kCritical,
+       "The member has no leader, so its writes and linearizable reads fail.",
+       "Fix the conditions above. Without any, an election takes a few seconds."},
+      {"quota_exceeded", kWarning, "A prefix has reached its quota.",
+       "See the limits with `etcddutl quota list`, and set the quota again with higher ones. That "
+       "also renews the reserve for deletions. Or delete keys there and compact (docs/usage.md)."},
+      {"client_memory_full", kWarning,
+       "The member refuses connections, streams or watches for lack of memory.",
+       "Stop the client that holds most, or raise the memory limit (docs/memory.md)."},
+      {"too_many_connections", kWarning,
+       "The member is near its limit of open files. At the limit, new clients wait.",
+       "Close connections, or raise the hard limit of open files (LimitNOFILE) and restart it."},
+      {"disk_slow", kWarning, "The disk takes long to sync the WAL.",
+       "Give --wal-dir a faster disk of its own (docs/operations.md, \"A slow disk\")."},
+      {"puts_slowed", kWarning,
+       "Clients make garbage faster than the database removes it, so the member slows puts.",
+       "Write less, or give the member a faster or larger disk, or raise --quota-backend-bytes."},
+      {"member_behind", kWarning, "The member has not applied what was committed seconds ago.",
+       "After a start it catches up by itself. If not, check its disk and its network."},
+      {"learner_waits", kWarning, "The member is a learner, and has not got its vote yet.",
+       "Start the members of its --initial-cluster, or let it catch up."},
+      {"requests_time_out", kWarning, "Requests through this member time out.",
+       "Look for lost packets, and for a client that overloads it with `etcddutl top --once`."},
+      {"audit_log_loses_lines", kWarning, "The audit log cannot be written, or drops lines.",
+       "Make room for --audit-log-path, or repair its disk (docs/audit.md)."},
+      {"log_loses_lines", kWarning,
+       "The member drops lines of its log, because their reader is too slow.",
+       "Check the log shipper, or the disk of --log-outputs."},
+      {"backup_two_clusters", kCritical,
+       "Two clusters with the same past are live, and both write to the backup.",
+       "Stop the one that clients must not use (docs/backup.md, \"When doctor warns\")."},
+      {"backup_fails", kWarning, "The member cannot write to the backup.",
+       "Check the permissions, credentials and free space of --backup-url (docs/backup.md)."},
+      {"backup_damaged", kWarning,
+       "The backup has damaged files, or its last restore test has failed.",
+       "Take a snapshot, then verify the archive. As root, doctor prints the commands "
+       "(docs/backup.md, \"When doctor warns\")."},
+      {"backup_not_restorable", kWarning,
+       "A restore with this member's settings would not bring this cluster back.",
+       "Fix the cause that the detail names (docs/backup.md, \"When doctor warns\")."},
+      {"backup_behind", kWarning, "Recent writes are not in the backup.",
+       "Check the store of --backup-url, and that all members have the flag."},
+      {"backup_has_gap", kWarning, "Some times within --backup-retention cannot be restored.",
+       "Put files back from a copy, or accept the loss. As root, doctor prints the command "
+       "(docs/backup.md, \"When doctor warns\")."},
+      {"backup_left_behind", kWarning,
+       "The backup has writes that this forced or restored cluster lacks.",
+       "Fetch them, then accept the loss of the rest. As root, doctor prints the commands "
+       "(docs/backup.md, \"When doctor warns\")."},
+      {"backup_not_tested", kUnknown, "No restore of the backup was tested.",
+       "Wait for the first restore test, or raise the memory limit (docs/backup.md, \"When doctor "
+       "warns\")."},
+      {"backup_not_checked", kUnknown, "The dry run of a restore has no result yet.",
+       "Wait for the first base backup. Otherwise check the store of --backup-url, or raise "
+       "--command-timeout."},
+      {"disk_almost_full", kWarning,
+       "The disk is almost full. The member refuses puts when it is full.",
+       "Make room on it, or enlarge it."},
+      {"key_memory_almost_full", kWarning, "Keys and leases almost fill the member's memory.",
+       "Raise the memory limit (docs/memory.md). Or revoke leases and delete keys that you do not "
+       "need, and compact."},
+      {"no_compaction", kWarning, "Nobody compacts the history, and it fills the database.",
+       "Give all members --auto-compaction-retention=1h, which keeps an hour of history. To free "
+       "the space at once, run the command in the detail (docs/operations.md, \"A full "
+       "database\")."},
+      {"database_almost_full", kWarning, "The database is near or above its quota.",
+       "See what fills it with `etcddutl du`. Raise --quota-backend-bytes, or delete keys and "
+       "compact."},
+      {"certificate_unreadable", kWarning,
+       "A TLS file has changed and cannot be used. The member uses the old one until it restarts.",
+       "Replace the file (docs/security.md, \"Renewal\")."},
+      {"certificate_expires_soon", kWarning, "A certificate expires soon.",
+       "Replace the file; the member needs no restart (docs/security.md, \"Renewal\")."},
+      {"clock_skew", kWarning, "The member's clock differs from the others by more than a second.",
+       "Run a time service on all machines."},
+      {"settings_differ", kWarning, "Members run with different settings.",
+       "Give all members the same, and restart them one at a time."},
+      {"standby_votes", kWarning, "The member has --standby, but it is a voter.",
+       "After a failover or a promotion, remove the flag. To make it a standby, wait until three "
+       "other voters are ready, then start it with the flag and an empty data directory "
+       "(docs/sites.md)."},
+      {"cannot_rejoin", kWarning, "The member would not come back after the loss of its disk.",
+       "Correct the flags that the detail names, and restart those members one at a time "
+       "(docs/auto-membership.md)."},
+      {"settings_file_changed", kWarning,
+       "A file with settings or secrets differs from what the member uses.",
+       "If the change is intended, restart the member. Otherwise put the former content back "
+       "before its next start."},
+      {"peer_port_open", kWarning,
+       "Authentication is on, but anyone who reaches the member's peer port can change all data.",
+       "Give all members --peer-tls-secret-file or verified peer certificates, and only https:// "
+       "peer URLs (docs/security.md)."},
+      {"force_flag_set", kWarning,
+       "The member was started with --force-new-cluster. Its next start may remove all others.",
+       "Remove the flag, and restart the member."},
+      {"other_data", kWarning, "The member's volume holds a second data directory.",
+       "If that one has your data, point --data-dir to it. Otherwise move it away."},
+      {"member_unknown", kUnknown, "The member runs, but does not report its conditions.",
+       "Ask that member directly. If it runs etcd or an earlier release, finish the upgrade."},
+      {"no_answer", kUnknown, "No endpoint has told its conditions.",
+       "Check that the members run, and --endpoints, the certificates and --user."},
+  });
+  static_assert(kTexts.size() == static_cast<size_t>(base::ConditionKind::kNoAnswer) + 1);
+  return kTexts;
+}
+
+}  // namespace etcdd::server

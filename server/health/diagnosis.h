@@ -1,0 +1,49 @@
+#pragma once
+
+// From what the members say of themselves to the one list of the cluster's conditions, which the
+// console, the metrics and `etcddutl doctor` show.
+//
+// Pure functions.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "proto/overview.pb.h"
+#include "server/base/condition.h"
+
+namespace etcdd::server {
+
+using ConditionList = google::protobuf::RepeatedPtrField<v1::Condition>;
+
+// The setting in which members with `auto` must agree to add each other.
+inline constexpr char kJoinKeySetting[] =
+    "the fingerprint of --initial-cluster-token and --join-secret-file";
+// The one in which all must agree for a restore, which derives the ids from it.
+inline constexpr char kTokenSetting[] = "the fingerprint of --initial-cluster-token";
+// Why nothing is promised that rests on those files.
+inline constexpr char kSettingsNotRead[] = "it has not finished reading the files of its settings";
+
+// A list has one condition for each kind and member. A second one adds its detail to the first.
+void AddCondition(base::ConditionKind kind, uint64_t member_id, std::string_view detail,
+                  ConditionList* list);
+void MergeCondition(const v1::Condition& added, ConditionList* list);
+
+v1::Rejoin RejoinAnswer(v1::Rejoin::Answer answer, std::string_view reason);
+
+// Text from outside as a string of protobuf, which must be UTF-8. Long text is cut.
+std::string AsDetail(std::string_view text);
+
+// Fills in the conditions, `failures_tolerated`, each member's `rejoin` and the summary from the
+// members and the alarms. A member that has not applied the entry `due_index` is behind.
+void Diagnose(uint64_t due_index, v1::OverviewResponse* overview);
+
+bool IsKind(const v1::Condition& condition, base::ConditionKind kind);
+bool HasCondition(const v1::OverviewResponse& overview, base::ConditionKind kind);
+// Whether a condition makes requests fail on some member.
+bool RequestsFail(const v1::OverviewResponse& overview);
+
+// The member's name, or else its id.
+std::string NameIn(const v1::OverviewResponse& overview, uint64_t member_id);
+
+}  // namespace etcdd::server

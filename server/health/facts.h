@@ -1,0 +1,63 @@
+#pragma once
+
+// What a member knows about all members after it has asked them for their vitals. Leadership
+// transfers, promotion, admission control and the backup decide by these facts. The report for
+// people is made from them too (diagnosis.h), so its wording can change without effect on them.
+//
+// Plain values and pure functions.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/time/time.h"
+#include "proto/overview.pb.h"
+#include "server/base/condition.h"
+
+namespace etcdd::server {
+
+// A fact that the member has not told keeps its default.
+struct MemberFacts {
+  uint64_t id = 0;
+  bool is_learner = false;
+  bool is_reachable = false;      // it has answered the member that asked
+  bool is_running = false;        // it is reachable, or a reachable member reaches it
+  bool reports_faults = false;    // it is reachable, and runs etcdd 1.0 or later
+  std::vector<uint64_t> reaches;  // the members to which its links work
+
+  bool is_behind = false;
+  bool has_corruption_alarm = false;
+  bool disk_is_stalled = false;
+  bool disk_is_slow = false;
+  bool disk_is_full = false;
+  bool key_memory_is_full = false;
+  bool certificate_is_expired = false;
+
+  // These four are explained at Vitals in proto/overview.proto.
+  bool is_standby = false;
+  bool is_fit_to_lead = false;
+  uint64_t leader_priority = 0;
+  uint32_t priority_transfers = 0;
+
+  std::optional<absl::Duration> backup_retention;  // zero: it has no backup
+  std::string newest_base_backup;                  // only from the member that uploads
+};
+
+struct ClusterFacts {
+  // False until the members have been asked once.
+  bool is_known() const { return !members.empty(); }
+  // Returns the defaults, with the id 0, if there is no such member.
+  const MemberFacts& Of(uint64_t id) const;
+
+  std::vector<MemberFacts> members;
+};
+
+// Sets the fields of `vitals` for those of the member's own faults on which members act.
+void AddFaults(const base::Conditions& found, v1::Vitals* vitals);
+
+// Reads the members and the alarms of `replies`, and none of its conditions. A member that has not
+// applied the entry `due_index` is behind.
+ClusterFacts GatherFacts(const v1::OverviewResponse& replies, uint64_t due_index);
+
+}  // namespace etcdd::server

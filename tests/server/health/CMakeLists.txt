@@ -1,0 +1,1 @@
+etcdd_test(NAME health_report_test SOURCES report_test.cc DEPENDS etcdd_health)

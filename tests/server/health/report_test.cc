@@ -1,0 +1,162 @@
+#include <cstdint>
+#include <string>
+
+#include "gtest/gtest.h"
+#include "server/health/diagnosis.h"
+#include "server/health/facts.h"
+
+namespace etcdd::server {
+namespace {
+
+using enum base::ConditionKind;
+
+// Three healthy voters that would admit each other. Member 1 uploads a tested backup.
+class HealthReportTest : public ::testing::Test {
+ protected:
+  HealthReportTest() {
+    for (uint64_t id = 1; id <= 3; ++id) {
+      v1::MemberOverview& member = *replies_.add_members();
+      member.set_id(id);
+      member.set_is_reachable(true);
+      v1::Vitals& vitals = *member.mutable_vitals();
+      vitals.set_version("1.1.0");
+      vitals.set_time_ms(1);
+      vitals.mutable_rejoin()->set_answer(v1::Rejoin::YES);
+      for (const uint64_t other : {id % 3 + 1, (id + 1) % 3 + 1}) {
+        vitals.mutable_rejoin()->add_asks(other);
+        v1::Link& link = *vitals.add_links();
+        link.set_member_id(other);
+        link.mutable_admission()->set_answer(v1::Rejoin::YES);
+      }
+    }
+    Backup().set_oldest_time(10);
+    Backup().set_newest_time(20);
+    Backup().set_proof_time(15);
+    Backup().set_check_time(21);
+  }
+
+  v1::Vitals& VitalsOf(int id) { return *replies_.mutable_members(id - 1)->mutable_vitals(); }
+  v1::BackupVitals& Backup() { return *VitalsOf(1).mutable_backup(); }
+  void Add(base::ConditionKind kind, int id = 1) {
+    AddCondition(kind, static_cast<uint64_t>(id), "", VitalsOf(id).mutable_conditions());
+  }
+  void AddSilentVoters(int count) {
+    for (int i = 0; i < count; ++i) {
+      const auto id = static_cast<uint64_t>(replies_.members_size()) + 1;
+      replies_.add_members()->set_id(id);
+    }
+  }
+  v1::OverviewResponse Report() const {
+    v1::OverviewResponse report = replies_;
+    Diagnose(/*due_index=*/0, &report);
+    return report;
+  }
+  std::string Order() const {
+    const v1::OverviewResponse report = Report();
+    std::string names;
+    for (const v1::Condition& each : report.conditions()) names += each.name() + " ";
+    return names;
+  }
+
+  v1::OverviewResponse replies_;
+};
+
+TEST_F(HealthReportTest, EachYesHasItsEvidence) {
+  EXPECT_EQ(Report().summary(), "All is well; 1 member may fail.");
+  const v1::Answers answers = Report().answers();
+  EXPECT_TRUE(answers.failure().evidence().starts_with("3 of 3 voters"));
+  EXPECT_TRUE(answers.rejoin().evidence().starts_with("all 3 members"));
+  EXPECT_NE(answers.restore().evidence().find("test passed at 1970-01-01T00:00:15Z"),
+            std::string::npos);
+  EXPECT_EQ(answers.restore_from(), 10);
+  EXPECT_EQ(answers.restore_to(), 20);
+}
+
+TEST_F(HealthReportTest, ThePeriodIsExactUnlessAnEarlierReleaseTellsIt) {
+  EXPECT_EQ(Report().answers().restore_from_us(), 10'000'000);
+  Backup().set_oldest_time_us(9'000'001);
+  Backup().set_newest_time_us(20'000'002);
+  EXPECT_EQ(Report().answers().restore_from_us(), 9'000'001);
+  EXPECT_EQ(Report().answers().restore_to_us(), 20'000'002);
+}
+
+TEST_F(HealthReportTest, EachMemberMustPassItsOwnDryRunOnTheSameTimeline) {
+  Backup().set_is_shipping(true);
+  Backup().set_oldest_time_us(9'000'001);
+  VitalsOf(2).set_run_id(1);
+  v1::BackupVitals& second = *VitalsOf(2).mutable_backup();
+  EXPECT_EQ(Report().answers().restore().evidence(), "no dry run has passed on 2");
+  second = Backup();
+  second.set_is_shipping(false);
+  EXPECT_EQ(Report().answers().restore().verdict(), v1::Answer::YES);
+  second.set_timeline("in an unmounted folder");
+  EXPECT_EQ(Report().answers().restore().verdict(), v1::Answer::NOT_CHECKED);
+}
+
+TEST_F(HealthReportTest, TheFirstLineNamesEachNo) {
+  VitalsOf(1).clear_backup();
+  EXPECT_EQ(Report().summary(),
+            "All is well; 1 member may fail. But there is no restore if all disks are lost.");
+  VitalsOf(2).mutable_rejoin()->set_answer(v1::Rejoin::NO);
+  Add(kDiskFull);
+  EXPECT_EQ(Report().summary(),
+            "Requests fail on some or all members. No member may fail. A member that loses its "
+            "disk does not come back, and there is no restore if all disks are lost.");
+}
+
+TEST_F(HealthReportTest, ARestoreThatNobodyHasTriedIsNotChecked) {
+  Backup().clear_proof_time();
+  EXPECT_EQ(Report().summary(), "All is well; 1 member may fail. The restore was not checked.");
+  EXPECT_EQ(Report().answers().restore_to(), 0);
+  Backup().set_proof_time(15);
+  Add(kBackupNotTested);
+  EXPECT_EQ(Report().answers().restore().verdict(), v1::Answer::NOT_CHECKED);
+}
+
+TEST_F(HealthReportTest, AMemberThatReportsNothingIsNotChecked) {
+  replies_.mutable_members(2)->clear_vitals();
+  EXPECT_EQ(Report().answers().failure().verdict(), v1::Answer::NOT_CHECKED);
+  EXPECT_EQ(Report().answers().rejoin().verdict(), v1::Answer::NOT_CHECKED);
+}
+
+TEST_F(HealthReportTest, TheGravestConditionComesFirst) {
+  for (const auto kind : {kBackupNotTested, kLogLosesLines, kPeerPortOpen, kBackupTwoClusters})
+    Add(kind);
+  AddSilentVoters(1);
+  EXPECT_EQ(
+      Order(),
+      "backup_two_clusters member_unreachable peer_port_open log_loses_lines backup_not_tested ");
+}
+
+TEST_F(HealthReportTest, TheCauseOfAnOutageComesBeforeItAndAStandbyAfterIt) {
+  replies_.mutable_members(2)->set_is_learner(true);
+  VitalsOf(3).set_is_standby(true);
+  Add(kDiskFull, 3);
+  AddSilentVoters(2);
+  EXPECT_EQ(Order(), "member_unreachable member_unreachable no_quorum disk_full ");
+}
+
+TEST_F(HealthReportTest, FactsComeFromFieldsAndNotFromTheNamesOfConditions) {
+  Add(kDiskFull, 1);
+  AddFaults({{kDiskFull, ""}, {kDiskSlow, ""}}, &VitalsOf(2));
+  AddFaults({{kKeyMemoryFull, ""}, {kCertificateExpired, ""}}, &VitalsOf(3));
+  const ClusterFacts facts = GatherFacts(replies_, /*due_index=*/0);
+  for (const MemberFacts& member : facts.members) {
+    EXPECT_EQ(member.disk_is_full, member.id == 2);
+    EXPECT_EQ(member.disk_is_slow, member.id == 2);
+    EXPECT_EQ(member.key_memory_is_full, member.id == 3);
+    EXPECT_EQ(member.certificate_is_expired, member.id == 3);
+  }
+}
+
+TEST_F(HealthReportTest, SilenceGivesNoFacts) {
+  AddSilentVoters(1);
+  const ClusterFacts facts = GatherFacts(replies_, /*due_index=*/5);
+  EXPECT_TRUE(facts.Of(2).is_behind);
+  EXPECT_FALSE(facts.Of(4).is_behind);
+  EXPECT_TRUE(facts.Of(2).backup_retention.has_value());
+  EXPECT_FALSE(facts.Of(4).backup_retention.has_value());
+}
+
+}  // namespace
+}  // namespace etcdd::server

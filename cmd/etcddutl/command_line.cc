@@ -14,6 +14,8 @@ const CLI::App* Meant(const CLI::App& parent, const std::string& word) {
   const CLI::App* meant = nullptr;
   for (const CLI::App* each : parent.get_subcommands({})) {
     if (each->check_name(word)) return each;
+    // `backup l` is a released abbreviation, although `lost-writes` begins so too.
+    if (word == "l" && each->check_name("list")) return each;
     if (each->get_group().empty() || !absl::StartsWith(each->get_name(), word)) continue;
     if (meant != nullptr) return nullptr;
     meant = each;

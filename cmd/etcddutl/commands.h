@@ -30,10 +30,10 @@ struct RestoreFlags {
   bool mark_compacted = false;
   bool set_aside_old_data = false;
   bool is_for_service = false;  // the files go to the service's user
+  bool is_list_from_settings = false;  // so `initial_cluster` may be out of date
 
   std::string DataDirOrDefault() const { return data_dir.empty() ? name + ".etcd" : data_dir; }
 };
-absl::StatusOr<backup::RestoreOptions> OptionsOf(const RestoreFlags& flags);
 absl::Status SnapshotRestore(const RestoreFlags& flags);
 
 // A backup of `source` (backup, database file, data directory) that etcd of `target_version` takes

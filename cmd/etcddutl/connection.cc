@@ -1,11 +1,13 @@
 #include "cmd/etcddutl/connection.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <limits>
 #include <map>
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -14,6 +16,7 @@
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/shell_word.h"
 #include "server/discovery/dns_resolver.h"
 
 namespace etcdd::utl {
@@ -221,6 +224,21 @@ absl::StatusOr<std::unique_ptr<client::Client>> Connection::Connect() const {
 bool Connection::IsGiven(std::string_view name) const {
   const std::string text(name);
   return command_->count("--" + text) > 0 || !FromEnvironment(text).empty();
+}
+
+std::string Connection::FlagsToRepeat(const std::string& endpoint, const std::string& user) const {
+  std::string flags;
+  for (const std::string name :
+       {"endpoints", "cacert", "cert", "key", "user", "insecure-transport",
+        "insecure-skip-tls-verify", "insecure-discovery", "discovery-srv", "discovery-srv-name"}) {
+    const std::vector<std::string>& given = command_->get_option("--" + name)->results();
+    if (given.empty()) continue;
+    const std::string& value = name == "endpoints" ? endpoint
+                               : name == "user"    ? user
+                                                   : given.back();
+    absl::StrAppend(&flags, " --", name, "=", base::ShellWord(value));
+  }
+  return flags;
 }
 
 std::string Connection::Form() const {

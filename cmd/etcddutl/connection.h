@@ -35,6 +35,9 @@ class Connection {
   absl::StatusOr<std::unique_ptr<client::Client>> Connect() const;
   // Whether a flag, such as "command-timeout", or its variable is set.
   bool IsGiven(std::string_view name) const;
+  // The flags with which another command in the same shell reaches `endpoint` as `user`, each after
+  // a space. It leaves out passwords, tokens, and what the variables already say.
+  std::string FlagsToRepeat(const std::string& endpoint, const std::string& user) const;
   // The value of -w, or else of ETCDCTL_WRITE_OUT, or else "simple".
   std::string Form() const;
 

@@ -90,6 +90,7 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
                      "No effect; accepted for compatibility with etcdutl");
   restore.callback([&] {
     run = WithOneFile(flags, "restore", [&](const std::string& path) {
+      flags.restore.is_list_from_settings = TakesListFromSettings(restore);
       ETCDD_RETURN_IF_ERROR(ApplySettings(restore));
       flags.restore.is_for_service = HasSettings(restore);
       flags.restore.path = path;
@@ -194,6 +195,7 @@ int Main(int argc, char** argv) {
   AddMigrateCluster(app, run);
   AddDoctorCommand(app, run, verdict);
   AddResizeCommand(app, run);
+  AddFailoverCommand(app, run);
   AddTopCommand(app, run);
   AddConsoleCommand(app, run);
   AddAuditCommand(app, flags.form, run);

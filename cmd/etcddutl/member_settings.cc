@@ -71,6 +71,16 @@ absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path
   return environment;
 }
 
+absl::StatusOr<server::Config> ConfigOf(cmd::ParsedFlags parsed, const std::string& source) {
+  if (parsed.run) return std::move(parsed.config);
+  std::string reason = "etcdd would not start with these settings";
+  for (const cmd::Notice& notice : parsed.notices) {
+    if (notice.fields.empty() || notice.fields[0].key != "error") continue;
+    absl::StrAppend(&reason, ": ", std::get<std::string>(notice.fields[0].value));
+  }
+  return Mistake(source, reason);
+}
+
 absl::StatusOr<server::Config> ReadConfig(const std::string& env_file, const std::string& yaml) {
   std::vector<std::string> environment;
   if (!env_file.empty()) {
@@ -78,16 +88,28 @@ absl::StatusOr<server::Config> ReadConfig(const std::string& env_file, const std
   }
   cmd::ParsedFlags parsed =
       cmd::ParseFlags({"etcdd", "--config-file=" + yaml}, environment, /*reads_secrets=*/false);
-  if (parsed.run) return std::move(parsed.config);
-  std::string reason = "etcdd would not start with these settings";
-  for (const cmd::Notice& notice : parsed.notices) {
-    if (notice.fields.empty() || notice.fields[0].key != "error") continue;
-    absl::StrAppend(&reason, ": ", std::get<std::string>(notice.fields[0].value));
-  }
-  return Mistake(yaml.empty() ? env_file : yaml, reason);
+  return ConfigOf(std::move(parsed), yaml.empty() ? env_file : yaml);
 }
 
 }  // namespace
+
+absl::StatusOr<server::Config> ReadMemberConfig(const CLI::App& command,
+                                                std::vector<std::string> flags) {
+  std::string source = "the member's flags and ETCD_* variables";
+  std::vector<std::string> environment;
+  if (command.count("--env-file") > 0) {
+    source = command["--env-file"]->as<std::string>();
+    ETCDD_ASSIGN_OR_RETURN(environment, LoadEnvironment(source));
+  } else {
+    environment = cmd::ProcessEnvironment();
+  }
+  if (command.count("--config-file") > 0) {
+    source = command["--config-file"]->as<std::string>();
+    flags.push_back("--config-file=" + source);
+  }
+  flags.insert(flags.begin(), "etcdd");
+  return ConfigOf(cmd::ParseFlags(flags, environment, /*reads_secrets=*/true), source);
+}
 
 void AddSettingsFlags(CLI::App& command) {
   const auto is_named = [](const std::string& text) { return text.empty() ? "name a file" : ""; };
@@ -104,6 +126,11 @@ void AddSettingsFlags(CLI::App& command) {
 
 bool HasSettings(const CLI::App& command) {
   return command.count("--env-file") + command.count("--config-file") > 0;
+}
+
+bool TakesListFromSettings(const CLI::App& command) {
+  const CLI::Option* const list = command.get_option_no_throw("--initial-cluster");
+  return HasSettings(command) && list != nullptr && list->count() == 0;
 }
 
 absl::Status ApplySettings(CLI::App& command) {
@@ -143,12 +170,6 @@ absl::Status ApplySettings(CLI::App& command) {
           absl::StrCat("the member's settings ", obstacle, ". Give ", flag));
     }
     option->add_result(value)->run_callback();
-    if (flag == "--initial-cluster" && config.initial_cluster.size() == 1 && !given("--to-file")) {
-      std::fputs(
-          "Warning: the settings list no other member, so this one becomes a cluster of one. "
-          "For a larger cluster, give --initial-cluster\n",
-          stderr);
-    }
   }
   return absl::OkStatus();
 }

@@ -3,8 +3,12 @@
 // --env-file and --config-file: a member's own settings, as the defaults of a command's flags.
 
 #include <CLI/CLI.hpp>
+#include <string>
+#include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/config/config.h"
 
 namespace etcdd::utl {
 
@@ -14,7 +18,14 @@ void AddSettingsFlags(CLI::App& command);
 // given. Puts the variables for S3 into this process's environment, so no other thread may run.
 absl::Status ApplySettings(CLI::App& command);
 
+// All settings of a member, with its secrets. Without --env-file, this process's ETCD_* variables
+// count. `flags` are more flags of etcdd. Changes the environment as ApplySettings does.
+absl::StatusOr<server::Config> ReadMemberConfig(const CLI::App& command,
+                                                std::vector<std::string> flags);
+
 // Whether one of the two flags was given.
 bool HasSettings(const CLI::App& command);
+// Whether ApplySettings will set --initial-cluster. Call this first.
+bool TakesListFromSettings(const CLI::App& command);
 
 }  // namespace etcdd::utl

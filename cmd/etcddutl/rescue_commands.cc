@@ -14,9 +14,9 @@
 #include "server/backup/progress.h"
 #include "server/backup/salvage.h"
 #include "server/base/status_macros.h"
-#include "server/config/own_dir.h"
-#include "server/lifecycle/repair/damage_note.h"
-#include "server/lifecycle/repair/hidden_files.h"
+#include "server/datadir/damage_note.h"
+#include "server/datadir/hidden_files.h"
+#include "server/datadir/own_dir.h"
 
 namespace etcdd::utl {
 namespace {
@@ -108,12 +108,12 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
   }
   if (!error && !std::filesystem::is_directory(kind)) return CheckBackup(flags.dir, form);
   const server::DataDir dir(flags.dir, flags.wal_dir);
-  ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(*ThisMachine().fs, dir));
+  ETCDD_RETURN_IF_ERROR(server::CheckNoHiddenFiles(*ThisMachine().fs, dir));
   ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine(), dir));
-  ETCDD_ASSIGN_OR_RETURN(const auto note, repair::ReadNote(*base::NewPosixFileSystem(), dir));
+  ETCDD_ASSIGN_OR_RETURN(const auto note, server::ReadDamageNote(*base::NewPosixFileSystem(), dir));
   if (note.has_value()) {
-    report.findings.push_back(
-        {repair::NotePath(dir), "a repair has not ended; the member found: " + note->found, ""});
+    report.findings.push_back({server::DamageNotePath(dir),
+                               "a repair has not ended; the member found: " + note->found, ""});
   }
   const size_t damaged = report.findings.size();
   if (form == "json") {
@@ -135,18 +135,6 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
       absl::StrCat(flags.dir, " is damaged (", damaged, damaged == 1 ? " place)" : " places)"));
 }
 
-// Of the nearest directory above that is there.
-absl::StatusOr<uint64_t> FreeBytes(const std::string& path) {
-  std::error_code error;
-  std::filesystem::path there = std::filesystem::absolute(path, error);
-  while (!std::filesystem::exists(there, error) && there.has_relative_path()) {
-    there = there.parent_path();
-  }
-  const std::filesystem::space_info space = std::filesystem::space(there, error);
-  if (error) return absl::InternalError(absl::StrCat(there.string(), ": ", error.message()));
-  return space.capacity == 0 ? UINT64_MAX : space.available;  // some volumes report no size
-}
-
 absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   ETCDD_RETURN_IF_ERROR(CheckForm(form));
   backup::Offline offline = ThisMachine();
@@ -154,7 +142,7 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   const auto fs = base::NewPosixFileSystem(server::HoldDataDir(server::DataDir(flags.to)));
   offline.fs = fs.get();
   const server::DataDir from(flags.dir, flags.wal_dir);
-  ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(*fs, from));
+  ETCDD_RETURN_IF_ERROR(server::CheckNoHiddenFiles(*fs, from));
   ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report,
                          backup::Salvage(offline, from, server::DataDir(flags.to), FreeBytes));
   server::WarnIfOwnedByRoot(server::DataDir(flags.to));

@@ -8,11 +8,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/backup/data_dir_draft.h"
-#include "server/backup/replace_member.h"
 #include "server/base/disk/directories.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
-#include "server/config/own_dir.h"
+#include "server/datadir/own_dir.h"
+#include "server/datadir/replace_member.h"
 #include "wal/wal.h"
 
 namespace etcdd::utl {
@@ -76,7 +76,7 @@ absl::StatusOr<std::string> RestoreInto(
   const auto make_in = [&](const server::DataDir& dir) { return make(*fs, dir); };
   absl::StatusOr<std::string> aside = std::string();
   if (replaces) {
-    aside = backup::ReplaceMember(*fs, target, make_in);
+    aside = server::ReplaceMember(*fs, target, make_in);
   } else if (const absl::Status made = make_in(target); !made.ok()) {
     aside = made;
   }

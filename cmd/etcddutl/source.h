@@ -17,6 +17,9 @@ namespace etcdd::utl {
 // The world of a command: the machine's disk and clock, RocksDB.
 backup::Offline ThisMachine();
 
+// The free disk space at `path`, which need not exist yet.
+absl::StatusOr<uint64_t> FreeBytes(const std::string& path);
+
 struct Source {
   std::shared_ptr<const void> owner;  // outlives the view
   std::unique_ptr<const mvcc::View> view;

@@ -22,6 +22,8 @@ void AddConsoleCommand(CLI::App& app, std::function<absl::Status()>& run);
 void AddMigrateCluster(CLI::App& app, std::function<absl::Status()>& run);
 // `resize`: makes a cluster's list of members equal to a given one (docs/auto-membership.md).
 void AddResizeCommand(CLI::App& app, std::function<absl::Status()>& run);
+// `failover`: makes a stopped member the only voter of its cluster (docs/sites.md).
+void AddFailoverCommand(CLI::App& app, std::function<absl::Status()>& run);
 // `top`: who and what loads a running cluster.
 void AddTopCommand(CLI::App& app, std::function<absl::Status()>& run);
 void AddUndo(CLI::App& app, std::function<absl::Status()>& run);

@@ -1,21 +1,22 @@
 // Commands that make something: restore, export, import.
 
+#include <cstdio>
 #include <optional>
 #include <utility>
 
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/lowered_view.h"
+#include "cmd/etcddutl/restore_options.h"
 #include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/source.h"
+#include "cmd/etcddutl/terminal.h"
 #include "server/backup/backup_file.h"
 #include "server/backup/interop/import_etcd.h"
 #include "server/backup/progress.h"
 #include "server/backup/restore.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/config/config.h"
-#include "server/config/own_dir.h"
-#include "server/start/join.h"
+#include "server/datadir/own_dir.h"
 
 namespace etcdd::utl {
 namespace {
@@ -28,26 +29,6 @@ backup::Offline Telling(const char* message) {
 
 }  // namespace
 
-absl::StatusOr<backup::RestoreOptions> OptionsOf(const RestoreFlags& flags) {
-  server::Config config;
-  config.name = flags.name;
-  ETCDD_ASSIGN_OR_RETURN(config.initial_advertise_peer_urls,
-                         server::ParseUrlList(flags.peer_urls));
-  ETCDD_ASSIGN_OR_RETURN(config.initial_cluster,
-                         server::ParseInitialCluster(flags.initial_cluster));
-  ETCDD_RETURN_IF_ERROR(server::CheckInitialCluster(config));
-
-  backup::RestoreOptions options;
-  options.backup_path = flags.path;
-  options.skip_hash_check = flags.skip_hash_check;
-  options.name = flags.name;
-  options.peer_urls = server::UrlTexts(config.initial_advertise_peer_urls);
-  options.others = server::OtherMembers(config);
-  options.cluster_token = flags.initial_cluster_token;
-  options.bump_revisions = flags.bump_revision;
-  return options;
-}
-
 absl::Status SnapshotRestore(const RestoreFlags& flags) {
   if (flags.bump_revision > 0 && !flags.mark_compacted) {
     return absl::InvalidArgumentError(
@@ -57,7 +38,9 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
   if (flags.mark_compacted && flags.bump_revision == 0) {
     return absl::InvalidArgumentError("--mark-compacted needs --bump-revision");
   }
-  ETCDD_ASSIGN_OR_RETURN(const backup::RestoreOptions options, OptionsOf(flags));
+  ChosenMembers members;
+  ETCDD_ASSIGN_OR_RETURN(const backup::RestoreOptions options,
+                         OptionsOf(flags, flags.is_for_service ? &members : nullptr));
   const std::string data_dir = flags.DataDirOrDefault();
   const server::DataDir target(data_dir, flags.wal_dir);
   ETCDD_LOG(kInfo, "restoring snapshot",
@@ -68,6 +51,9 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
     return backup::Restore(offline, options, dir);
   };
   ETCDD_ASSIGN_OR_RETURN(const std::string aside, RestoreInto(flags, make));
+  for (const std::string& warning : members.warnings) {
+    std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
+  }
   if (!aside.empty()) ETCDD_LOG(kInfo, "the old data is set aside", {{"path", aside}});
   ETCDD_LOG(kInfo, "restored snapshot",
             {{"path", flags.path}, {"wal-dir", target.WalDir()}, {"data-dir", data_dir}});

@@ -1,10 +1,11 @@
-// etcddutl backup prune --accept-loss: records that the operator knows what a timeline lacks.
+// etcddutl backup accept-loss: records that the operator knows what a timeline lacks.
 
 #include <cstdio>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
@@ -14,7 +15,9 @@
 
 namespace etcdd::utl {
 
-absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form) {
+namespace {
+
+absl::Status AcceptLoss(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
   ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
@@ -37,7 +40,8 @@ absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form)
     // Whoever accepts a gap may not mean to have these writes deleted.
     if (!plan.gap.empty()) {
       std::fprintf(stderr,
-                   "Warning: timeline %s has writes that this one lacks. Run the command again to "
+                   "Warning: timeline %s has writes that this one lacks. `etcddutl backup "
+                   "lost-writes` lists them. Run the command again to "
                    "give them up too\n",
                    record.parent->Name().c_str());
       continue;
@@ -46,6 +50,13 @@ absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form)
     if (!flags.dry_run) ETCDD_RETURN_IF_ERROR(store.Put(name, archive::EncodeHeader(name, {})));
     accepted.push_back(absl::StrCat("the writes of timeline ", record.parent->Name(),
                                     " after revision ", record.branch_revision, " expire with it"));
+  }
+
+  // "Nothing is lost" would mislead an operator who has named the old timeline.
+  if (accepted.empty() && !flags.accept_loss && opened.catalog.IsSuperseded(*plan.timeline)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("a later timeline has replaced ", plan.timeline->id.Name(),
+                     ". Give the timeline of the cluster that goes on as --keep-timeline"));
   }
 
   std::string text = accepted.empty() ? "nothing is lost\n" : "";
@@ -58,6 +69,16 @@ absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form)
   }
   std::fputs(text.c_str(), stdout);
   return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form) {
+  absl::Status status = AcceptLoss(flags, form);
+  if (status.ok() || flags.accept_loss) return status;
+  // The errors about the choice of a timeline name the flag that all other commands have.
+  return {status.code(),
+          absl::StrReplaceAll(status.message(), {{"--timeline", "--keep-timeline"}})};
 }
 
 }  // namespace etcdd::utl

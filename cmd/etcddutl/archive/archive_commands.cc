@@ -82,6 +82,7 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
     AddSettingsFlags(command);
     AddArchiveFlags(command, flags->archive);
     const auto with_settings = [flags, work, &form, &command] {
+      flags->member.is_list_from_settings = TakesListFromSettings(command);
       ETCDD_RETURN_IF_ERROR(ApplySettings(command));
       flags->member.is_for_service = HasSettings(command);
       if (!flags->archive.url.empty()) return work(*flags, form);
@@ -99,9 +100,10 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
   verify.add_option("--scratch-dir", flags->scratch_dir,
                     "Directory for temporary files (default: $TMPDIR or /var/tmp)");
 
-  CLI::App& prune = add("prune", "Delete expired backups, or a whole timeline", BackupPrune);
+  CLI::App& prune = add("prune", "Delete expired backups", BackupPrune);
   prune.add_flag("--dry-run", flags->dry_run, "Print what would be deleted");
-  prune.add_flag("--yes", flags->yes, "Confirm deleting the whole --timeline");
+  prune.add_flag("--yes", flags->yes,
+                 "Confirm deleting the whole --timeline. Prefer `backup delete-timeline`");
   prune
       .add_option_function<std::string>(
           "--retention", [flags](const std::string& text) { flags->retention = ParseAge(text); },
@@ -112,9 +114,32 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
       });
   prune
       .add_flag("--accept-loss", flags->accept_loss,
-                "End the warning about a gap, or else about writes that a forced or restored "
-                "cluster left behind. Members delete those writes once they have expired")
+                "The same as `backup accept-loss`. The --timeline is kept")
       ->excludes("--retention", "--yes");
+
+  AddLostWritesCommand(backup, run);
+
+  CLI::App& accept =
+      add("accept-loss",
+          "Give up the writes in a gap, or those that a failover or a restore has left behind",
+          BackupAcceptLoss);
+  // --timeline would not say whether the timeline is kept or given up.
+  accept.remove_option(accept.get_option("--timeline"));
+  accept.add_option("--keep-timeline", flags->archive.timeline,
+                    "The timeline of the cluster that goes on. Members delete the writes that it "
+                    "lacks once those have expired");
+  accept.add_flag("--dry-run", flags->dry_run, "Print what would be given up");
+
+  CLI::App& erase =
+      add("delete-timeline", "Delete all backups of one timeline", BackupDeleteTimeline);
+  erase.get_option("--timeline")
+      ->description("The timeline to delete, from `backup list`")
+      ->required()
+      ->check([](const std::string& text) { return text.empty() ? "the name is empty" : ""; });
+  erase.add_flag("--dry-run", flags->dry_run, "Print what would be deleted");
+  erase.add_flag("--yes", flags->yes, "Do not ask for confirmation");
+  erase.add_flag("--force", flags->force,
+                 "Delete it even if it may be in use, or holds writes that no other timeline has");
 
   AddArchiveRestoreFlags(
       add("restore", "Restore a point in time (default: the latest) to a new data directory",

@@ -13,6 +13,8 @@ namespace etcdd::utl {
 
 // The command that is chosen sets `run`. `form` and `run` must outlive `app`.
 void AddArchiveCommands(CLI::App& app, const std::string& form, std::function<absl::Status()>& run);
+// Adds `lost-writes` to the command `backup`.
+void AddLostWritesCommand(CLI::App& backup, std::function<absl::Status()>& run);
 
 // For other commands that read an archive. The structs must outlive `command`.
 // --key-file and --timeline.

@@ -17,9 +17,10 @@ struct BackupFlags {
   std::string scratch_dir;
   bool all_chains = false;  // of verify
 
-  // Of prune.
+  // Of prune, accept-loss and delete-timeline.
   bool dry_run = false;
   bool yes = false;
+  bool force = false;
   bool accept_loss = false;
   std::optional<absl::Duration> retention;
 
@@ -37,6 +38,7 @@ absl::Status BackupList(const BackupFlags& flags, const std::string& form);
 absl::Status BackupVerify(const BackupFlags& flags, const std::string& form);
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form);
 absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form);
+absl::Status BackupDeleteTimeline(const BackupFlags& flags, const std::string& form);
 absl::Status BackupPrune(const BackupFlags& flags, const std::string& form);
 
 }  // namespace etcdd::utl

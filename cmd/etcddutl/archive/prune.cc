@@ -1,4 +1,6 @@
-// etcddutl backup prune: deletes what no member deletes by itself.
+// etcddutl backup prune and delete-timeline: they delete what no member deletes by itself.
+
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -7,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/archive/commands.h"
+#include "cmd/etcddutl/archive/deletion_hazards.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
@@ -71,19 +74,38 @@ absl::StatusOr<std::vector<Deletion>> PlanExpired(const BackupFlags& flags,
   return plan;
 }
 
-absl::StatusOr<std::vector<Deletion>> Plan(const BackupFlags& flags, const OpenedArchive& opened) {
-  if (flags.archive.timeline.empty() || flags.retention.has_value()) {
-    return PlanExpired(flags, opened);
-  }
+absl::StatusOr<std::vector<Deletion>> PlanWhole(const BackupFlags& flags,
+                                                const OpenedArchive& opened) {
   const Timeline& named = *opened.timelines.front();
   if (std::ranges::none_of(opened.catalog.timelines, [&](const Timeline& other) {
         return &other != &named && !other.chains.empty();
       })) {
     return absl::FailedPreconditionError(
         absl::StrCat("no other timeline of the archive can be restored, so ", named.id.Name(),
-                     " stays. Add --retention to delete only its old files"));
+                     " stays. `backup prune --retention` deletes only its old files"));
   }
-  if (!flags.dry_run && !flags.yes) {
+  const std::string name = named.id.Name();
+  std::string hazards;
+  for (const std::string& one :
+       DeletionHazards(opened.catalog, named, ThisMachine().clock->Wall())) {
+    absl::StrAppend(&hazards, "\n  ", one, ".");
+  }
+  if (!hazards.empty()) {
+    if (!flags.force && !flags.dry_run) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("this timeline was not deleted:", TimelineLines(*opened.store, {&named}),
+                       hazards, "\nTo delete it all the same, add --force"));
+    }
+    std::fprintf(stderr, "Warning: you may still need timeline %s:%s\n", name.c_str(),
+                 hazards.c_str());
+  }
+  const auto is_confirmed = [&] {
+    return isatty(STDIN_FILENO) != 0 &&
+           AskForYes(absl::StrCat("This deletes all backups of timeline ", name, " (",
+                                  KeysText(*opened.store, named), ")"),
+                     stderr);
+  };
+  if (!flags.dry_run && !flags.yes && !is_confirmed()) {
     return absl::FailedPreconditionError(absl::StrCat(
         "this deletes a whole timeline. Make sure that its cluster is stopped, and that you need "
         "none of its keys; then add --yes:",
@@ -114,19 +136,19 @@ std::string DeletionJson(const Deletion& deletion) {
 std::string OtherHistoriesText(const OpenedArchive& opened) {
   const replay::Timelines last = replay::TimelinesMeant(opened.timelines, {});
   if (last.size() < 2) return "";
-  return absl::StrCat("these timelines are of different clusters; --timeline NAME deletes one:",
-                      TimelineLines(*opened.store, last), "\n");
+  return absl::StrCat(
+      "these timelines are of different clusters; `backup delete-timeline` deletes one:",
+      TimelineLines(*opened.store, last), "\n");
 }
 
-}  // namespace
-
-absl::Status BackupPrune(const BackupFlags& flags, const std::string& form) {
-  if (flags.accept_loss) return BackupAcceptLoss(flags, form);
+absl::Status DeleteFiles(const BackupFlags& flags, const std::string& form,
+                         absl::StatusOr<std::vector<Deletion>> (*make_plan)(const BackupFlags&,
+                                                                            const OpenedArchive&)) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
   ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened,
                          OpenArchive(flags.archive, archive::kAllNames));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
-  ETCDD_ASSIGN_OR_RETURN(const std::vector<Deletion> plan, Plan(flags, opened));
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<Deletion> plan, make_plan(flags, opened));
   for (const Deletion& deletion : plan) {
     for (const std::string& name : deletion.names) {
       if (!flags.dry_run) ETCDD_RETURN_IF_ERROR(opened.store->Delete(name));
@@ -148,6 +170,23 @@ absl::Status BackupPrune(const BackupFlags& flags, const std::string& form) {
           : absl::StrCat(plan.empty() ? "nothing has expired\n" : "", OtherHistoriesText(opened));
   std::fputs(text.c_str(), stdout);
   return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status BackupDeleteTimeline(const BackupFlags& flags, const std::string& form) {
+  return DeleteFiles(flags, form, PlanWhole);
+}
+
+absl::Status BackupPrune(const BackupFlags& flags, const std::string& form) {
+  if (flags.accept_loss) return BackupAcceptLoss(flags, form);
+  if (flags.archive.timeline.empty() || flags.retention.has_value()) {
+    return DeleteFiles(flags, form, PlanExpired);
+  }
+  // Scripts rely on `prune --timeline NAME --yes`, so the hazards are only warnings here.
+  BackupFlags forced = flags;
+  forced.force = true;
+  return BackupDeleteTimeline(forced, form);
 }
 
 }  // namespace etcdd::utl

@@ -12,6 +12,7 @@
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/archive/work.h"
 #include "cmd/etcddutl/lowered_view.h"
+#include "cmd/etcddutl/restore_options.h"
 #include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
@@ -25,6 +26,7 @@ namespace {
 
 struct RestoreRequest : replay::RestorePoint {
   const BackupFlags* flags = nullptr;
+  ChosenMembers members;  // MakeDataDir fills it
 };
 
 absl::StatusOr<int64_t> RaisedRevision(const BackupFlags& flags, const archive::Catalog& catalog) {
@@ -37,7 +39,8 @@ absl::StatusOr<int64_t> RaisedRevision(const BackupFlags& flags, const archive::
 std::string PinningFlags(const RestoreRequest& request, const archive::Position& end) {
   return absl::StrCat(
       "--timeline ", request.timeline->id.Name(), " --log-index ", end.index,
-      request.raise_to == 0 ? " --keep-revision" : absl::StrCat(" --raise-to ", request.raise_to));
+      request.raise_to == 0 ? " --keep-revision" : absl::StrCat(" --raise-to ", request.raise_to),
+      request.members.flag.empty() ? "" : " ", request.members.flag);
 }
 
 absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
@@ -51,11 +54,12 @@ absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
 }
 
 // `aside` gets the path of the old data, if there was any.
-absl::StatusOr<replay::Rebuilt> MakeDataDir(const RestoreRequest& request,
+absl::StatusOr<replay::Rebuilt> MakeDataDir(RestoreRequest& request,
                                             const replay::ReplayOptions& place,
                                             std::string* aside) {
   ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(request.flags->member));
-  ETCDD_ASSIGN_OR_RETURN(const backup::RestoreOptions options, OptionsOf(request.flags->member));
+  ETCDD_ASSIGN_OR_RETURN(const backup::RestoreOptions options,
+                         OptionsOf(request.flags->member, &request.members));
   backup::Offline offline = ThisMachine();
   absl::StatusOr<replay::Rebuilt> rebuilt;
   const auto make = [&](base::FileSystem& fs, const server::DataDir& dir) {
@@ -105,7 +109,7 @@ absl::StatusOr<replay::Rebuilt> MakeBackupFile(const RestoreRequest& request,
 
 std::vector<std::string> WarningsOf(const RestoreRequest& request, const OpenedArchive& opened,
                                     const replay::Rebuilt& rebuilt) {
-  std::vector<std::string> warnings;
+  std::vector<std::string> warnings = request.members.warnings;
   for (const absl::Status& status : rebuilt.bypassed) {
     warnings.push_back(absl::StrCat(status.message(), ". The restore did without this file"));
   }
@@ -142,11 +146,11 @@ std::string ResultText(const RestoreRequest& request, const replay::Rebuilt& reb
   }
   if (!aside.empty()) absl::StrAppend(&text, "the old data is in ", ForTerminal(aside), "\n");
   if (flags.to_file.empty() && flags.member.is_for_service) {
-    absl::StrAppend(&text, "the members are ", ForTerminal(flags.member.initial_cluster), "\n");
+    absl::StrAppend(&text, "the members are ", ForTerminal(request.members.list), "\n");
   }
   if (flags.to_file.empty()) {
-    absl::StrAppend(&text, "restore the other members with: ", PinningFlags(request, rebuilt.end),
-                    "\n");
+    absl::StrAppend(&text, "restore the other members with: ",
+                    ForTerminal(PinningFlags(request, rebuilt.end)), "\n");
   }
   return text;
 }

@@ -67,8 +67,7 @@ void AddPlan(const BackupFlags& flags, const OpenedArchive& opened,
   if (!findings->problems.empty()) return;  // they name the files
   if (!plan.ok()) return findings->AddProblem(plan.status());
   if (plan->has_lost_files)
-    findings->problems.push_back(plan->gap +
-                                 ". If that is intended, run `backup prune --accept-loss`");
+    findings->problems.push_back(plan->gap + ". If that is intended, run `backup accept-loss`");
 }
 
 absl::StatusOr<Findings> Examine(const BackupFlags& flags, const OpenedArchive& opened,

@@ -47,7 +47,7 @@ Work::Work(objects::ObjectStore* store, const std::string& label)
   sigaction(SIGTERM, &action, &former_terminate_);
   canceller_ = std::thread([this, store] {
     while (!ended_.WaitForNotificationWithTimeout(absl::Milliseconds(100))) {
-      if (is_interrupted) store->Cancel();
+      if (is_interrupted && store != nullptr) store->Cancel();
     }
   });
 }

@@ -20,7 +20,7 @@ namespace etcdd::utl {
 // SIGTERM only cancels the work, so that this can remove its files.
 class Work {
  public:
-  // `store` must outlive this.
+  // `store` must outlive this. It may be null.
   Work(objects::ObjectStore* store, const std::string& label);
   ~Work();
   Work(const Work&) = delete;

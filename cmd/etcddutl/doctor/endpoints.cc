@@ -11,7 +11,8 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/member/status/diagnosis.h"
+#include "server/health/diagnosis.h"
+#include "server/health/summary.h"
 
 namespace etcdd::utl {
 namespace {
@@ -49,8 +50,7 @@ std::string Difference(const Findings& a, const Findings& b) {
 // The report is that of the endpoint that knows most.
 auto Knowledge(const Findings& findings) {
   const v1::OverviewResponse& overview = findings.overview;
-  const bool has_quorum = std::ranges::none_of(
-      overview.conditions(), [](const v1::Condition& each) { return each.name() == "no_quorum"; });
+  const bool has_quorum = !server::HasCondition(overview, kNoQuorum);
   return std::tuple(findings.source >= Findings::Source::kMetrics && has_quorum, findings.source,
                     std::ranges::count_if(overview.members(), &v1::MemberOverview::has_vitals),
                     findings.bootstrap_id != 0);

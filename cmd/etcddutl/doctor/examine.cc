@@ -13,12 +13,13 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "absl/time/clock.h"
+#include "cmd/etcddutl/doctor/checked_overview.h"
 #include "cmd/etcddutl/migrate/migration_facts.h"
-#include "proto/overview.grpc.pb.h"
 #include "proto/rpc.grpc.pb.h"
 #include "server/base/status_macros.h"
-#include "server/member/status/diagnosis.h"
+#include "server/health/condition_texts.h"
+#include "server/health/diagnosis.h"
+#include "server/health/summary.h"
 
 namespace etcdd::utl {
 namespace {
@@ -29,11 +30,6 @@ using server::AddCondition;
 // etcd refuses writes when it is so many entries behind.
 constexpr uint64_t kUnappliedEntriesMax = 5000;
 constexpr double kMeanSyncSecondsMax = 0.1;
-constexpr absl::Duration kCheckPollInterval = absl::Milliseconds(200);
-// The listing of a large archive takes longer than a request.
-constexpr int kRequestTimeoutsToCheck = 4;
-// A member is ready a moment before all of its peers have dialled it again.
-constexpr absl::Duration kRedialTime = absl::Seconds(2);
 
 // A line of a page of metrics.
 struct MetricLine {
@@ -104,10 +100,10 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
     findings.cluster_id = line.Id("cluster_id");
     findings.bootstrap_id = line.Id("bootstrap_id");
   }
-  const auto texts = base::ConditionTexts();
+  const auto texts = server::ConditionTexts();
   for (const MetricLine& line : LinesOf(page, "etcdd_condition_since_timestamp_seconds")) {
     const std::string name = line.Label("condition");
-    const auto* const text = std::ranges::find(texts, name, &base::ConditionText::name);
+    const auto* const text = std::ranges::find(texts, name, &server::ConditionText::name);
     const auto kind = text == texts.end() ? kMemberUnknown
                                           : static_cast<base::ConditionKind>(text - texts.begin());
     AddCondition(kind, line.Id("member"), text == texts.end() ? name : "", &conditions);
@@ -122,6 +118,9 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
     overview.set_failures_tolerated(static_cast<uint32_t>(*tolerated));
     findings.source = Findings::Source::kMetrics;
     findings.note += ". The conditions are those of /metrics, which has no details.";
+    if (server::HasCondition(overview, kNoQuorum)) {
+      findings.note += " The member's log says why it does not reach the others.";
+    }
   } else if (absl::StartsWith(metrics.status().message(), "this member ")) {
     AddCondition(kMemberWaits, 0,
                  absl::StrCat(options.endpoints.front(), ": ", metrics.status().message()),
@@ -206,53 +205,12 @@ Findings FromEachMember(const etcdserverpb::MemberListResponse& listed,
     committed = std::max(committed, member.vitals().commit_index());
   }
   server::Diagnose(committed - kUnappliedEntriesMax, &overview);
-  if (overview.conditions().empty()) overview.set_summary("Status and metrics show no problem.");
+  if (overview.conditions().empty()) {
+    overview.set_summary(
+        absl::StrCat("Status and metrics show no problem.",
+                     overview.failures_tolerated() == 0 ? " No member may fail." : ""));
+  }
   return findings;
-}
-
-// Whether members make dry runs, and none has found either a restorable period or a fault.
-bool LacksDryRun(const v1::OverviewResponse& overview) {
-  bool is_expected = false;
-  for (const v1::MemberOverview& member : overview.members()) {
-    if (member.vitals().backup().oldest_time() != 0) return false;
-    is_expected |= member.vitals().has_backup() && member.vitals().run_id() != 0;
-  }
-  return is_expected && std::ranges::none_of(overview.conditions(), [](const v1::Condition& each) {
-           return each.name().starts_with("backup_");
-         });
-}
-
-// Has each member begin a dry run of the restore, and asks again until all have ended theirs.
-// A link that is down gets the time for a redial.
-absl::Status GetCheckedOverview(client::Client& client, const base::Clock& clock,
-                                v1::OverviewResponse* overview) {
-  v1::OverviewRequest request;
-  request.set_check_backup(true);
-  ETCDD_RETURN_IF_ERROR(client.Call(&v1::Overview::Stub::Get, request, overview));
-  // Other callers may keep a member checking, so any run that began later will do.
-  const auto is_awaited = [asked_at = overview->time()](const v1::MemberOverview& member) {
-    const v1::BackupVitals& backup = member.vitals().backup();
-    return backup.is_checking() && backup.check_time() <= asked_at;
-  };
-  const absl::Duration end =
-      clock.Monotonic() + kRequestTimeoutsToCheck * client.options().request_timeout;
-  const absl::Duration redialled = clock.Monotonic() + kRedialTime;
-  const auto is_link_down = [](const v1::Condition& each) {
-    return each.name() == "peer_link_down";
-  };
-  while ((std::ranges::any_of(overview->members(), is_awaited) && clock.Monotonic() < end) ||
-         (std::ranges::any_of(overview->conditions(), is_link_down) &&
-          clock.Monotonic() < redialled)) {
-    absl::SleepFor(kCheckPollInterval);
-    ETCDD_RETURN_IF_ERROR(client.Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), overview));
-  }
-  const auto late = std::ranges::find_if(overview->members(), is_awaited);
-  const uint64_t late_id = late == overview->members().end() ? 0 : late->id();
-  if (late_id != 0 || LacksDryRun(*overview)) {
-    AddCondition(kBackupNotChecked, late_id, "", overview->mutable_conditions());
-    server::Summarize(overview);
-  }
-  return absl::OkStatus();
 }
 
 absl::StatusOr<Findings> Ask(const client::ClientOptions& options) {
@@ -260,7 +218,10 @@ absl::StatusOr<Findings> Ask(const client::ClientOptions& options) {
   ETCDD_ASSIGN_OR_RETURN(const auto client, client::Client::Make(options, *clock));
   Findings findings{{}, "", Findings::Source::kOverview};
   absl::Status status = GetCheckedOverview(*client, *clock, &findings.overview);
-  if (status.ok() && !findings.overview.summary().empty()) return findings;
+  if (status.ok() && !findings.overview.summary().empty()) {
+    server::Summarize(&findings.overview);
+    return findings;
+  }
   etcdserverpb::MemberListResponse listed;
   if (status.ok() || absl::IsUnimplemented(status)) {
     status = client->Call(&etcdserverpb::Cluster::Stub::MemberList,

@@ -5,6 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/time/clock.h"
+#include "proto/overview.grpc.pb.h"
 #include "proto/rpc.grpc.pb.h"
 #include "server/base/status_macros.h"
 
@@ -15,11 +16,24 @@ namespace {
 constexpr int kRepeatsMax = 10;
 constexpr absl::Duration kRepeatPause = absl::Milliseconds(500);
 
+constexpr absl::Duration kEventsTimeout = absl::Minutes(10);
+constexpr absl::Duration kProgressPause = absl::Milliseconds(20);
+
 constexpr size_t kLeasesRememberedMax = 100'000;
 
 constexpr int64_t kPageBytes = 4 << 20;
 constexpr int64_t kFirstPageKeys = 16;
 constexpr int64_t kPageKeysMax = 1000;
+
+constexpr char kCompactedText[] = "required revision has been compacted";
+
+etcdserverpb::RangeRequest CountRequest(const std::string& key, int64_t revision) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  request.set_revision(revision);
+  request.set_count_only(true);
+  return request;
+}
 
 bool MayPass(const absl::Status& status) {
   return IsReplyLost(status) ||
@@ -78,10 +92,7 @@ absl::StatusOr<etcdserverpb::TxnResponse> Cluster::Txn(const etcdserverpb::TxnRe
 
 bool Cluster::IsUnchanged(const std::string& readable_key) {
   const int64_t before = revision_;
-  etcdserverpb::RangeRequest request;
-  request.set_key(readable_key);
-  request.set_count_only(true);
-  return Range(request).ok() && revision_ == before;
+  return Header(readable_key).ok() && revision_ == before;
 }
 
 absl::StatusOr<bool> Cluster::HasLease(int64_t id) {
@@ -95,6 +106,103 @@ absl::StatusOr<bool> Cluster::HasLease(int64_t id) {
   if (!status.ok() && !absl::IsNotFound(status)) return status;
   if (leases_.size() == kLeasesRememberedMax) leases_.clear();
   return leases_[id] = status.ok() && response.ttl() >= 0;
+}
+
+absl::StatusOr<etcdserverpb::ResponseHeader> Cluster::Header(const std::string& key) {
+  ETCDD_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse reply, Range(CountRequest(key, 0)));
+  return reply.header();
+}
+
+absl::StatusOr<int64_t> Cluster::OldestRevision(const std::string& key) {
+  ETCDD_ASSIGN_OR_RETURN(const etcdserverpb::ResponseHeader header, Header(key));
+  int64_t compacted = 0;
+  int64_t readable = header.revision();
+  while (compacted + 1 < readable) {
+    const int64_t middle = compacted + (readable - compacted) / 2;
+    const absl::Status status = Range(CountRequest(key, middle)).status();
+    if (!status.ok() && !IsCompacted(status)) return status;
+    (status.ok() ? readable : compacted) = middle;
+  }
+  return readable;
+}
+
+// A progress reply marks the end of the past, but a watch that is still catching up gets none
+// (WATCH-036). So an invalid watch follows each progress request. Its refusal always arrives
+// (WATCH-005), and prompts the next request.
+absl::Status Cluster::ReadEvents(const etcdserverpb::WatchCreateRequest& watch,
+                                 absl::FunctionRef<bool(const mvccpb::Event&)> take) {
+  ETCDD_ASSIGN_OR_RETURN(const etcdserverpb::ResponseHeader header, Header(watch.key()));
+  if (watch.start_revision() > header.revision()) return absl::OkStatus();
+  etcdserverpb::WatchRequest create;
+  *create.mutable_create_request() = watch;
+  create.mutable_create_request()->set_fragment(true);
+  etcdserverpb::WatchRequest invalid = create;
+  invalid.mutable_create_request()->set_start_revision(-1);
+  etcdserverpb::WatchRequest progress;
+  progress.mutable_progress_request();
+
+  absl::Status status = absl::UnavailableError("the cluster ended a watch early");
+  const auto end_with = [&status](absl::Status result) {
+    status = std::move(result);
+    return false;
+  };
+  bool is_watching = false;
+  const auto on_reply = [&](const etcdserverpb::WatchResponse& reply, const auto& send) {
+    if (reply.compact_revision() != 0) return end_with(absl::OutOfRangeError(kCompactedText));
+    if (reply.created() && is_watching) {
+      if (!reply.canceled()) {
+        return end_with(absl::UnimplementedError("this server's watches do not report progress"));
+      }
+      absl::SleepFor(kProgressPause);
+      send(progress);
+    } else if (reply.canceled()) {
+      return end_with(absl::AbortedError("the cluster ended a watch: " + reply.cancel_reason()));
+    }
+    if (reply.created()) {
+      is_watching = true;
+      send(invalid);
+      return true;
+    }
+    for (const mvccpb::Event& event : reply.events()) {
+      if (event.kv().mod_revision() > header.revision() || !take(event)) {
+        return end_with(absl::OkStatus());
+      }
+    }
+    const bool is_complete =
+        reply.watch_id() == -1 && reply.header().revision() >= header.revision();
+    return !is_complete || end_with(absl::OkStatus());
+  };
+  ETCDD_RETURN_IF_ERROR(
+      client_.Converse(&etcdserverpb::Watch::Stub::Watch, create, kEventsTimeout, on_reply));
+  return status;
+}
+
+absl::StatusOr<std::string> Cluster::TimelineName() {
+  v1::OverviewResponse overview;
+  const absl::Status status = Repeat(
+      [&] { return client_.Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), &overview); });
+  if (!status.ok() && !absl::IsUnimplemented(status) && !absl::IsPermissionDenied(status)) {
+    return status;
+  }
+  std::string name;
+  for (const v1::MemberOverview& member : overview.members()) {
+    const v1::BackupVitals& backup = member.vitals().backup();
+    if (name.empty() || backup.is_shipping()) name = backup.timeline();
+  }
+  return name;
+}
+
+absl::StatusOr<const mvccpb::KeyValue*> PairCursor::Peek() {
+  if (place_ == page_.kvs_size() && page_.more()) {
+    ETCDD_ASSIGN_OR_RETURN(page_, read_(next_key_));
+    place_ = 0;
+    if (!page_.kvs().empty()) {
+      next_key_ = page_.kvs().rbegin()->key() + '\0';
+    } else if (page_.more()) {
+      return absl::InternalError("a page of keys is empty, but is not the last one");
+    }
+  }
+  return place_ < page_.kvs_size() ? &page_.kvs(place_) : nullptr;
 }
 
 PageReader Pages(RangeReader read, std::string range_end, int64_t revision) {
@@ -123,7 +231,7 @@ bool IsReplyLost(const absl::Status& status) {
 }
 
 bool IsCompacted(const absl::Status& status) {
-  return absl::StrContains(status.message(), "required revision has been compacted");
+  return absl::StrContains(status.message(), kCompactedText);
 }
 
 bool IsTooLarge(const absl::Status& status) {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <utility>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/function_ref.h"
@@ -32,6 +33,25 @@ using PageReader =
 // the reading.
 PageReader Pages(RangeReader read, std::string range_end, int64_t revision);
 
+// Walks over the pairs of all pages.
+class PairCursor {
+ public:
+  PairCursor(PageReader read, std::string first_key)
+      : read_(std::move(read)), next_key_(std::move(first_key)) {
+    page_.set_more(true);
+  }
+
+  // Null at the end. Valid until the next call.
+  absl::StatusOr<const mvccpb::KeyValue*> Peek();
+  void Advance() { ++place_; }
+
+ private:
+  const PageReader read_;
+  std::string next_key_;
+  etcdserverpb::RangeResponse page_;
+  int place_ = 0;
+};
+
 struct KeyRange {
   std::string key;
   std::string end;
@@ -51,6 +71,16 @@ class Cluster {
   absl::StatusOr<etcdserverpb::TxnResponse> Txn(const etcdserverpb::TxnRequest& request);
   // Remembers its answers.
   absl::StatusOr<bool> HasLease(int64_t id);
+  // The header of a linearizable read of `key`.
+  absl::StatusOr<etcdserverpb::ResponseHeader> Header(const std::string& key);
+  // The oldest revision that is not compacted. It reads `key`.
+  absl::StatusOr<int64_t> OldestRevision(const std::string& key);
+  // Gives `take` the events of `watch` until it returns false, or until it has had all that
+  // happened before this call. IsCompacted is true of the error if some of them are gone.
+  absl::Status ReadEvents(const etcdserverpb::WatchCreateRequest& watch,
+                          absl::FunctionRef<bool(const mvccpb::Event&)> take);
+  // The timeline that the cluster backs up to. Empty if it has none, or does not tell.
+  absl::StatusOr<std::string> TimelineName();
 
   // This object must outlive it.
   RangeReader Reader() {

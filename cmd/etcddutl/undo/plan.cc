@@ -17,43 +17,13 @@ namespace {
 
 using mvccpb::KeyValue;
 
-// Walks over the pairs of all pages.
-class PairCursor {
- public:
-  PairCursor(PageReader read, std::string first_key)
-      : read_(std::move(read)), next_key_(std::move(first_key)) {
-    page_.set_more(true);
-  }
+bool HoldsValue(const KeyValue* pair, const std::string& value, int64_t lease) {
+  return pair != nullptr && pair->value() == value && pair->lease() == lease;
+}
 
-  // Null at the end. Valid until the next call.
-  absl::StatusOr<const KeyValue*> Peek() {
-    if (place_ == page_.kvs_size() && page_.more()) {
-      ETCDD_ASSIGN_OR_RETURN(page_, read_(next_key_));
-      place_ = 0;
-      if (!page_.kvs().empty()) {
-        next_key_ = page_.kvs().rbegin()->key() + '\0';
-      } else if (page_.more()) {
-        return absl::InternalError("a page of keys is empty, but is not the last one");
-      }
-    }
-    return place_ < page_.kvs_size() ? &page_.kvs(place_) : nullptr;
-  }
-  void Advance() { ++place_; }
-
- private:
-  const PageReader read_;
-  std::string next_key_;
-  etcdserverpb::RangeResponse page_;
-  int place_ = 0;
-};
-
-// Of one key, which at least one side has.
+// The PlanRule of an undo.
 absl::StatusOr<std::optional<Difference>> Compare(const KeyValue* then, const KeyValue* now,
                                                   const PlanOptions& options, Cluster& cluster) {
-  const auto is_now = [&](int64_t lease) {
-    return now != nullptr && now->value() == then->value() && now->lease() == lease;
-  };
-  if (then != nullptr && is_now(then->lease())) return std::nullopt;
   const bool is_of_namespace = !options.namespace_name.empty();
   if (is_of_namespace && !WasOfNamespace(options.namespace_name, then)) return std::nullopt;
   if (now != nullptr && now->mod_revision() <= options.same_history_up_to) {
@@ -61,40 +31,58 @@ absl::StatusOr<std::optional<Difference>> Compare(const KeyValue* then, const Ke
         "the archive is of another history than this cluster: it lacks the write of revision ",
         now->mod_revision(), ". To take keys from it all the same, give --timeline"));
   }
+  if (const char* const why = WhyLeftOut(then, now, is_of_namespace)) {
+    return DifferenceOf(then, now, Action::kSkip, why);
+  }
+  if (options.keep_new && now != nullptr) {
+    if (then == nullptr || now->create_revision() != then->create_revision()) {
+      return DifferenceOf(then, now, Action::kKeep);
+    }
+    if (options.branch_revision.has_value() && now->mod_revision() > *options.branch_revision) {
+      return DifferenceOf(then, now, Action::kKeep, kWrittenSinceBranch);
+    }
+  }
+  if (options.keep_new && now == nullptr && !is_of_namespace &&
+      then->create_revision() <= options.branch_revision.value_or(0)) {
+    return DifferenceOf(then, now, Action::kKeep, kDeletedSinceBranch);
+  }
+  if (then == nullptr) return DifferenceOf(then, now, Action::kDelete);
+  return PutOf(*then, now, options.without_lease, cluster);
+}
+
+}  // namespace
+
+Difference DifferenceOf(const KeyValue* then, const KeyValue* now, Action action,
+                        const char* why_skipped) {
   Difference difference;
+  difference.action = action;
+  difference.why_skipped = why_skipped;
   difference.key = (then != nullptr ? then : now)->key();
   if (now != nullptr) {
     difference.mod_revision = now->mod_revision();
     difference.bytes_now = now->value().size();
   }
-  difference.why_skipped = WhyLeftOut(then, now, is_of_namespace);
-  if (difference.why_skipped != nullptr) {
-    difference.action = Action::kSkip;
-    return difference;
+  return difference;
+}
+
+absl::StatusOr<std::optional<Difference>> PutOf(const KeyValue& then, const KeyValue* now,
+                                                bool without_lease, Cluster& cluster) {
+  Difference difference =
+      DifferenceOf(&then, now, now == nullptr ? Action::kRestore : Action::kRevert);
+  if (then.lease() != 0) {
+    ETCDD_ASSIGN_OR_RETURN(const bool exists, cluster.HasLease(then.lease()));
+    (exists ? difference.lease : difference.gone_lease) = then.lease();
   }
-  const bool is_new =
-      then == nullptr || (now != nullptr && now->create_revision() != then->create_revision());
-  if (then == nullptr || (is_new && options.keep_new)) {
-    difference.action = options.keep_new ? Action::kKeep : Action::kDelete;
-    return difference;
-  }
-  if (then->lease() != 0) {
-    ETCDD_ASSIGN_OR_RETURN(const bool exists, cluster.HasLease(then->lease()));
-    (exists ? difference.lease : difference.gone_lease) = then->lease();
-  }
-  if (difference.gone_lease != 0 && !options.without_lease) {
+  if (difference.gone_lease != 0 && !without_lease) {
     difference.action = Action::kSkip;
     difference.why_skipped = kLeaseIsGone;
     return difference;
   }
-  if (is_now(difference.lease)) return std::nullopt;
-  difference.action = now == nullptr ? Action::kRestore : Action::kRevert;
-  difference.is_gone = now == nullptr || is_new ? 1 : 0;
-  difference.value = then->value();
+  if (HoldsValue(now, then.value(), difference.lease)) return std::nullopt;
+  difference.is_gone = now == nullptr || now->create_revision() != then.create_revision() ? 1 : 0;
+  difference.value = then.value();
   return difference;
 }
-
-}  // namespace
 
 absl::StatusOr<Plan> Plan::Begin(const std::string& scratch_dir) {
   std::string path = scratch_dir + "/etcddutl-undo-XXXXXX";
@@ -164,9 +152,19 @@ absl::Status Plan::ForEach(absl::FunctionRef<absl::Status(Difference&)> visit) {
 
 absl::StatusOr<Plan> MakePlan(const PlanOptions& options, const Past& then, Cluster& cluster,
                               absl::FunctionRef<absl::Status(uint64_t keys)> progress) {
-  ETCDD_ASSIGN_OR_RETURN(Plan plan, Plan::Begin(options.scratch_dir));
+  const auto rule = [&](const KeyValue* old_pair, const KeyValue* new_pair) {
+    return Compare(old_pair, new_pair, options, cluster);
+  };
+  return MakePlanByRule(rule, options.ranges, then, cluster, options.scratch_dir, progress);
+}
+
+absl::StatusOr<Plan> MakePlanByRule(PlanRule rule, const std::vector<KeyRange>& ranges,
+                                    const Past& then, Cluster& cluster,
+                                    const std::string& scratch_dir,
+                                    absl::FunctionRef<absl::Status(uint64_t keys)> progress) {
+  ETCDD_ASSIGN_OR_RETURN(Plan plan, Plan::Begin(scratch_dir));
   uint64_t keys = 0;
-  for (const KeyRange& range : options.ranges) {
+  for (const KeyRange& range : ranges) {
     PairCursor old_pairs(Pages(then.read, range.end, then.revision), range.key);
     PairCursor new_pairs(Pages(cluster.Reader(), range.end, 0), range.key);
     while (true) {
@@ -176,8 +174,10 @@ absl::StatusOr<Plan> MakePlan(const PlanOptions& options, const Past& then, Clus
       if (old_pair != nullptr && new_pair != nullptr && old_pair->key() != new_pair->key()) {
         (old_pair->key() < new_pair->key() ? new_pair : old_pair) = nullptr;
       }
-      ETCDD_ASSIGN_OR_RETURN(const auto difference, Compare(old_pair, new_pair, options, cluster));
-      if (difference.has_value()) ETCDD_RETURN_IF_ERROR(plan.Add(*difference));
+      if (old_pair == nullptr || !HoldsValue(new_pair, old_pair->value(), old_pair->lease())) {
+        ETCDD_ASSIGN_OR_RETURN(const auto difference, rule(old_pair, new_pair));
+        if (difference.has_value()) ETCDD_RETURN_IF_ERROR(plan.Add(*difference));
+      }
       if (old_pair != nullptr) old_pairs.Advance();
       if (new_pair != nullptr) new_pairs.Advance();
       ETCDD_RETURN_IF_ERROR(progress(++keys));

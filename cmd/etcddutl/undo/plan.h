@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,12 +27,14 @@ enum class Action : uint64_t {
   kRestore,  // the key was deleted since
   kRevert,   // it has another value or lease
   kDelete,   // it did not exist then
-  kKeep,     // it was created since, and the user wants it
+  kKeep,     // the cluster has a newer write, which stays
   kSkip,     // it is left as it is, for a reason
 };
 inline constexpr size_t kActionCount = 5;
 
 inline constexpr char kLeaseIsGone[] = "its lease is gone";  // so the key would never expire
+inline constexpr char kDeletedSinceBranch[] = "this cluster has deleted it since the branch";
+inline constexpr char kWrittenSinceBranch[] = "this cluster has written it since the branch";
 
 // Goes into the plan's file as it is, which only this process reads.
 struct DifferenceHead {
@@ -101,10 +104,31 @@ struct PlanOptions {
   // the two are different histories, and the plan fails with FailedPrecondition.
   int64_t same_history_up_to = 0;
   std::string scratch_dir;
+  // Set if `then` is of another history: the last revision that the cluster shares with it.
+  // `keep_new` then keeps every key that the cluster has written after this revision.
+  std::optional<int64_t> branch_revision = std::nullopt;
 };
 
 // `progress` hears of the number of keys so far; its error ends the work.
 absl::StatusOr<Plan> MakePlan(const PlanOptions& options, const Past& then, Cluster& cluster,
                               absl::FunctionRef<absl::Status(uint64_t keys)> progress);
+
+// Decides about a key whose value or lease differs. A side that lacks the key is null. An empty
+// result leaves the key out of the plan.
+using PlanRule = absl::FunctionRef<absl::StatusOr<std::optional<Difference>>(
+    const mvccpb::KeyValue* then, const mvccpb::KeyValue* now)>;
+absl::StatusOr<Plan> MakePlanByRule(PlanRule rule, const std::vector<KeyRange>& ranges,
+                                    const Past& then, Cluster& cluster,
+                                    const std::string& scratch_dir,
+                                    absl::FunctionRef<absl::Status(uint64_t keys)> progress);
+
+// Returns a difference without a value.
+Difference DifferenceOf(const mvccpb::KeyValue* then, const mvccpb::KeyValue* now, Action action,
+                        const char* why_skipped = nullptr);
+// Returns the write that puts `then` back, a skip if its lease is gone, or nothing if the write
+// would not change the key.
+absl::StatusOr<std::optional<Difference>> PutOf(const mvccpb::KeyValue& then,
+                                                const mvccpb::KeyValue* now, bool without_lease,
+                                                Cluster& cluster);
 
 }  // namespace etcdd::undo

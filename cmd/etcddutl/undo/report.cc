@@ -13,8 +13,7 @@
 namespace etcdd::undo {
 namespace {
 
-// By Action, and by Outcome.
-constexpr const char* kActionNames[kActionCount] = {"restore", "revert", "delete", "keep", "skip"};
+// By Outcome.
 constexpr const char* kOutcomeTexts[] = {
     "", "it was changed after it was shown", "its lease ended after it was shown",
     "with its compare it is too large for the server", "a controller has made it anew"};
@@ -29,28 +28,25 @@ std::string KeyJson(const std::string& key) {
                       base::IsUtf8(key) ? "" : R"(,"keyBase64":)" + utl::JsonBytes(key));
 }
 
-std::string Reason(const Difference& one) {
+std::string UndoReason(const Difference& one) {
   const std::string then = utl::ShortSize(one.value.size());
-  std::string gone = absl::StrCat("its lease ", LeaseText(one.gone_lease), " is gone");
-  const std::string without = one.gone_lease == 0 ? "" : "; " + gone + ", so it gets none";
-  switch (one.action) {
-    case Action::kRestore:
-      return absl::StrCat("deleted since; ", then, without);
-    case Action::kRevert:
-      return absl::StrCat("changed at revision ", one.mod_revision, "; ", then, " then, ",
-                          utl::ShortSize(one.bytes_now), " now", without);
-    case Action::kDelete:
-    case Action::kKeep:
-      return absl::StrCat("created since; ", utl::ShortSize(one.bytes_now));
-    case Action::kSkip:
-      break;
-  }
-  return one.gone_lease != 0 ? gone : one.why_skipped;
+  const std::string now = utl::ShortSize(one.bytes_now);
+  if (one.action == Action::kRestore) return "deleted since; " + then;
+  if (one.action != Action::kRevert) return "created since; " + now;
+  return absl::StrCat("changed at revision ", one.mod_revision, "; ", then, " then, ", now, " now");
 }
 
-std::string DifferenceJson(const Difference& one) {
-  std::string json = absl::StrCat(R"({"action":")", kActionNames[static_cast<size_t>(one.action)],
-                                  "\",", KeyJson(one.key), R"(,"modRevision":)", one.mod_revision);
+std::string Reason(const Difference& one, const Wording& wording) {
+  if (one.gone_lease == 0)
+    return one.why_skipped != nullptr ? one.why_skipped : wording.reason(one);
+  std::string gone = absl::StrCat("its lease ", LeaseText(one.gone_lease), " is gone");
+  return one.is_write() ? absl::StrCat(wording.reason(one), "; ", gone, ", so it gets none") : gone;
+}
+
+std::string DifferenceJson(const Difference& one, const Wording& wording) {
+  std::string json =
+      absl::StrCat(R"({"action":")", wording.actions[static_cast<size_t>(one.action)], "\",",
+                   KeyJson(one.key), R"(,"modRevision":)", one.mod_revision);
   if (one.gone_lease != 0)
     absl::StrAppend(&json, R"(,"goneLease":")", LeaseText(one.gone_lease), "\"");
   if (one.why_skipped != nullptr) json += R"(,"reason":)" + utl::JsonText(one.why_skipped);
@@ -67,10 +63,7 @@ std::string SummaryText(const Comparison& comparison) {
       count(Action::kDelete), " to delete, ", count(Action::kKeep), " to keep\n");
   if (plan.count(Action::kDelete) > 0)
     text += "--keep-new keeps the keys that were created since\n";
-  if (plan.gone_leases() > 0) {
-    absl::StrAppend(&text, KeyCount(plan.gone_leases()), " skipped because the lease ",
-                    "is gone; --without-lease puts such keys back, and they never expire\n");
-  }
+  text += GoneLeasesText(plan);
   if (plan.is_range_empty())
     text += "the prefix had no keys then, and has none now; check --prefix\n";
   if (plan.writes() == 0) text += "nothing to put back\n";
@@ -79,41 +72,55 @@ std::string SummaryText(const Comparison& comparison) {
 
 }  // namespace
 
-absl::Status Report::ShowPlan(const Flags& flags, Comparison& comparison,
+Wording UndoWording(const Flags& flags, const Comparison& comparison) {
+  const std::string& name = flags.namespace_name;
+  const bool is_history = comparison.timeline.empty();
+  return {{"restore", "revert", "delete", "keep", "skip"},
+          UndoReason,
+          absl::StrCat(R"("prefix":)", utl::JsonText(flags.prefix),
+                       name.empty() ? "" : R"(,"namespace":)" + utl::JsonText(name),
+                       R"(,"revision":)", comparison.revision, R"(,"source":)",
+                       is_history ? R"("history")" : R"("archive")",
+                       is_history ? "" : R"(,"timeline":)" + utl::JsonText(comparison.timeline)),
+          SummaryText(comparison)};
+}
+
+absl::Status Report::ShowPlan(Plan& plan, const Wording& wording,
                               const std::vector<std::string>& warnings) {
-  if (is_json_) {
-    const std::string& name = flags.namespace_name;
-    const bool is_history = comparison.timeline.empty();
-    Put(absl::StrCat(R"({"prefix":)", utl::JsonText(flags.prefix),
-                     name.empty() ? "" : R"(,"namespace":)" + utl::JsonText(name),
-                     R"(,"revision":)", comparison.revision, R"(,"source":)",
-                     is_history ? R"("history")" : R"("archive")",
-                     is_history ? "" : R"(,"timeline":)" + utl::JsonText(comparison.timeline),
-                     R"(,"differences":[)"));
-  }
+  if (is_json_) Put(absl::StrCat("{", wording.json_fields, R"(,"differences":[)"));
   const char* comma = "";
-  absl::Status status = comparison.plan.ForEach([&](const Difference& one) {
-    Put(is_json_ ? std::exchange(comma, ",") + DifferenceJson(one)
-                 : absl::StrFormat("%-8s %s  (%s)\n", kActionNames[static_cast<size_t>(one.action)],
-                                   utl::ForTerminal(one.key), Reason(one)));
+  absl::Status status = plan.ForEach([&](const Difference& one) {
+    Put(is_json_
+            ? std::exchange(comma, ",") + DifferenceJson(one, wording)
+            : absl::StrFormat("%-8s %s  (%s)\n", wording.actions[static_cast<size_t>(one.action)],
+                              utl::ForTerminal(one.key), Reason(one, wording)));
     return absl::OkStatus();
   });
   if (is_json_) {
     Put(R"(],"counts":{)");
     for (size_t i = 0; i < kActionCount; ++i) {
-      Put(absl::StrCat(i == 0 ? "\"" : ",\"", kActionNames[i],
-                       "\":", comparison.plan.count(static_cast<Action>(i))));
+      Put(absl::StrCat(i == 0 ? "\"" : ",\"", wording.actions[i],
+                       "\":", plan.count(static_cast<Action>(i))));
     }
     const auto quote = [](std::string* out, const std::string& one) { *out += utl::JsonText(one); };
     Put(absl::StrCat(R"(},"warnings":[)", absl::StrJoin(warnings, ",", quote), R"(],"failed":[)"));
   } else {
-    Put(SummaryText(comparison));
+    Put(wording.summary);
     for (const std::string& warning : warnings) Put("Warning: " + utl::ForTerminal(warning) + "\n");
   }
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
     status.Update(absl::InternalError("cannot print the differences, so nothing was changed"));
   }
   return status;
+}
+
+absl::Status Report::Write(Plan& plan, const std::vector<int64_t>& object_order, Cluster& cluster) {
+  utl::ProgressBar bar("putting back", utl::ProgressBar::Unit::kItems);
+  return PutBack(plan, object_order, cluster, [&](const Difference& write, Outcome outcome) {
+    if (outcome != Outcome::kWritten) bar.Wipe();
+    Tell(write, outcome);
+    bar.Show(written_ + failed_, plan.writes());
+  });
 }
 
 void Report::Tell(const Difference& write, Outcome outcome) {
@@ -140,6 +147,12 @@ void Report::End(bool is_applied) const {
     Put(absl::StrCat("put back ", KeyCount(written_), "\n"));
   }
   std::fflush(stdout);
+}
+
+std::string GoneLeasesText(const Plan& plan) {
+  if (plan.gone_leases() == 0) return "";
+  return absl::StrCat(KeyCount(plan.gone_leases()), " skipped because the lease ",
+                      "is gone; --without-lease puts such keys back, and they never expire\n");
 }
 
 std::string KeyCount(uint64_t count) {

@@ -1,5 +1,6 @@
 #include "cmd/etcddutl/undo/then.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <optional>
 #include <utility>
@@ -11,8 +12,10 @@
 #include "cmd/etcddutl/archive/work.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
+#include "cmd/etcddutl/undo/branch.h"
 #include "cmd/etcddutl/undo/kubernetes/deletion.h"
 #include "cmd/etcddutl/undo/kubernetes/selection.h"
+#include "cmd/etcddutl/undo/store_reader.h"
 #include "server/backup/replay/cancellable_backend.h"
 #include "server/backup/replay/rebuild.h"
 #include "server/base/log.h"
@@ -23,7 +26,6 @@ namespace {
 
 using Kind = replay::RecoveryTarget::Kind;
 
-constexpr uint64_t kStorePageBytes = 1 << 20;
 // A write is in the archive within about a second.
 constexpr absl::Duration kShippingWaitMax = absl::Seconds(3);
 constexpr absl::Duration kShippingPoll = absl::Milliseconds(250);
@@ -34,10 +36,12 @@ struct ChosenArchive {
 };
 
 absl::StatusOr<Plan> PlanFrom(const Past& then, int64_t same_history_up_to, const Flags& flags,
-                              Cluster& cluster, const std::atomic<bool>* cancelled) {
+                              Cluster& cluster, const std::atomic<bool>* cancelled,
+                              std::optional<int64_t> branch_revision = std::nullopt) {
   PlanOptions options{
       {RangeOfPrefix(flags.prefix)}, flags.namespace_name, flags.keep_new,
       flags.without_lease,           same_history_up_to,   utl::ScratchParent(flags.scratch_dir)};
+  options.branch_revision = branch_revision;
   if (!flags.namespace_name.empty()) {
     ETCDD_ASSIGN_OR_RETURN(options.ranges, RangesOfNamespace(flags.namespace_name, then));
   }
@@ -46,35 +50,6 @@ absl::StatusOr<Plan> PlanFrom(const Past& then, int64_t same_history_up_to, cons
     bar.Show(keys, 0);
     return replay::CheckCancelled(cancelled);
   });
-}
-
-// `store` must outlive the reader.
-RangeReader ReaderOf(const mvcc::Store& store) {
-  return [&store](const etcdserverpb::RangeRequest& request)
-             -> absl::StatusOr<etcdserverpb::RangeResponse> {
-    mvcc::RangeOptions options{.key = request.key(),
-                               .range_end = request.range_end(),
-                               .revision = request.revision(),
-                               .limit = request.limit(),
-                               .skip_count = true};
-    options.page_bytes = kStorePageBytes;
-    base::Reply pairs;
-    ETCDD_ASSIGN_OR_RETURN(const mvcc::RangeResult result, store.Range(options, &pairs));
-    etcdserverpb::RangeResponse page;
-    if (!page.ParseFromString(pairs.ToString())) {
-      return absl::DataLossError("the restored keys cannot be read");
-    }
-    page.set_more(result.more);
-    return page;
-  };
-}
-
-absl::StatusOr<etcdserverpb::ResponseHeader> LiveHeader(const Flags& flags, Cluster& cluster) {
-  etcdserverpb::RangeRequest request;
-  request.set_key(RangeOfPrefix(flags.prefix).key);
-  request.set_count_only(true);
-  ETCDD_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse live, cluster.Range(request));
-  return live.header();
 }
 
 // Requires: the catalog was read before `live`.
@@ -121,7 +96,7 @@ absl::StatusOr<ChosenArchive> ChooseArchive(const Flags& flags,
     ETCDD_RETURN_IF_ERROR(utl::CheckNotEmpty(chosen.opened));
     chosen.timeline = chosen.opened.timelines.back();
     if (flags.archive.timeline.empty()) {
-      ETCDD_ASSIGN_OR_RETURN(const auto live, LiveHeader(flags, cluster));
+      ETCDD_ASSIGN_OR_RETURN(const auto live, cluster.Header(RangeOfPrefix(flags.prefix).key));
       ETCDD_ASSIGN_OR_RETURN(chosen.timeline, TimelineOfCluster(chosen.opened, live));
       written = written.value_or(live.revision());
     }
@@ -162,6 +137,23 @@ absl::StatusOr<replay::Rebuilt> Replay(const ChosenArchive& chosen,
   return rebuilt;
 }
 
+// Returns the last revision that the cluster shares with the named timeline, or nothing if
+// `revision` of that timeline is in the cluster's own past.
+absl::StatusOr<std::optional<int64_t>> BranchBefore(int64_t revision, const Flags& flags,
+                                                    const ChosenArchive& chosen,
+                                                    const mvcc::Store& store, Cluster& cluster,
+                                                    const std::atomic<bool>* cancelled) {
+  if (flags.archive.timeline.empty()) return std::nullopt;
+  ETCDD_ASSIGN_OR_RETURN(const std::string own, cluster.TimelineName());
+  if (own == chosen.timeline->id.Name()) return std::nullopt;
+  const int64_t recorded = FindDescent(chosen.opened.catalog, chosen.timeline->id, own).revision;
+  if (revision <= recorded) return std::nullopt;
+  ETCDD_ASSIGN_OR_RETURN(const SharedHistory shared,
+                         FindSharedHistory(store, RangeOfPrefix(flags.prefix), cluster, cancelled));
+  if (revision <= shared.at_least) return std::nullopt;
+  return std::optional<int64_t>(std::clamp(recorded, shared.at_least, shared.at_most));
+}
+
 // `is_search`: the namespace was deleted at `target` or before, and the log tells where.
 absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, replay::RecoveryTarget target,
                                               bool is_search, const base::Clock& clock,
@@ -199,9 +191,12 @@ absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, replay::Recove
       continue;
     }
     ETCDD_RETURN_IF_ERROR(status);
+    ETCDD_ASSIGN_OR_RETURN(const std::optional<int64_t> branch,
+                           BranchBefore(then.revision, flags, chosen, rebuilt.state->store(),
+                                        cluster, work.place().cancelled));
     ETCDD_ASSIGN_OR_RETURN(Plan plan, PlanFrom(then, is_named ? 0 : then.revision, flags, cluster,
-                                               work.place().cancelled));
-    return Comparison{std::move(plan), then.revision, timeline.id.Name()};
+                                               work.place().cancelled, branch));
+    return Comparison{std::move(plan), then.revision, timeline.id.Name(), branch};
   }
 }
 

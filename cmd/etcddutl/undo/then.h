@@ -4,6 +4,7 @@
 // not have the moment. Blocks.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -17,6 +18,7 @@ struct Comparison {
   Plan plan;
   int64_t revision;      // of the moment
   std::string timeline;  // in which that was read; empty: the history
+  std::optional<int64_t> branch_revision = std::nullopt;  // as in PlanOptions
 };
 
 // For a namespace the moment is the last one before its deletion began.

@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/terminal.h"
 #include "cmd/etcddutl/undo/kubernetes/object_graph.h"
-#include "cmd/etcddutl/undo/put_back.h"
 #include "cmd/etcddutl/undo/report.h"
 #include "cmd/etcddutl/undo/then.h"
 #include "server/base/status_macros.h"
@@ -24,16 +23,23 @@ absl::Status Confirm(const Plan& plan) {
   return absl::CancelledError("nothing was changed");
 }
 
+absl::StatusOr<std::string> OtherHistoryWarning(Comparison& comparison) {
+  uint64_t newer = 0;
+  ETCDD_RETURN_IF_ERROR(comparison.plan.ForEach([&](const Difference& one) {
+    if (one.is_write() && one.mod_revision > comparison.branch_revision) ++newer;
+    return absl::OkStatus();
+  }));
+  return absl::StrCat(
+      "this cluster is not known to share the timeline's history after revision ",
+      *comparison.branch_revision, ". The undo ",
+      newer == 0 ? "" : "reverts this cluster's newer writes to " + KeyCount(newer) + ", and ",
+      "may restore keys that this cluster has deleted. `etcddutl backup lost-writes` puts back "
+      "only what was lost");
+}
+
 absl::Status Write(Comparison& comparison, const ObjectGraph& objects, Cluster& cluster,
                    Report& report) {
-  Plan& plan = comparison.plan;
-  utl::ProgressBar bar("putting back", utl::ProgressBar::Unit::kItems);
-  const auto tell = [&](const Difference& write, Outcome outcome) {
-    if (outcome != Outcome::kWritten) bar.Wipe();
-    report.Tell(write, outcome);
-    bar.Show(report.written() + report.failed(), plan.writes());
-  };
-  const absl::Status status = PutBack(plan, objects.WriteOrder(), cluster, tell);
+  const absl::Status status = report.Write(comparison.plan, objects.WriteOrder(), cluster);
   // A time ago would be another moment by then.
   const std::string again = absl::StrCat("Run undo again with --revision ", comparison.revision);
   if (!status.ok()) {
@@ -51,9 +57,13 @@ absl::Status Undo(const Flags& flags, client::Client& client, const std::string&
   Cluster cluster(&client);
   ETCDD_ASSIGN_OR_RETURN(Comparison comparison, CompareWithThen(flags, cluster));
   ETCDD_ASSIGN_OR_RETURN(const ObjectGraph objects, ObjectGraph::Of(comparison.plan));
-  ETCDD_ASSIGN_OR_RETURN(const auto warnings, objects.Warnings(cluster));
+  ETCDD_ASSIGN_OR_RETURN(auto warnings, objects.Warnings(cluster));
+  if (comparison.branch_revision.has_value() && comparison.plan.writes() > 0) {
+    ETCDD_ASSIGN_OR_RETURN(const std::string warning, OtherHistoryWarning(comparison));
+    warnings.push_back(warning);
+  }
   Report report(is_json);
-  absl::Status status = report.ShowPlan(flags, comparison, warnings);
+  absl::Status status = report.ShowPlan(comparison.plan, UndoWording(flags, comparison), warnings);
   const bool is_wanted = !flags.dry_run && comparison.plan.writes() > 0;
   if (status.ok() && is_wanted && !flags.yes) status = Confirm(comparison.plan);
   const bool is_applied = status.ok() && is_wanted;

@@ -33,7 +33,8 @@ void AddUndo(CLI::App& app, std::function<absl::Status()>& run) {
   command.add_flag("--dry-run", flags->dry_run, "Print the changes without making them");
   command.add_flag("--yes", flags->yes, "Do not ask for confirmation")->excludes("--dry-run");
   command.add_flag("--keep-new", flags->keep_new,
-                   "Keep keys that were created or re-created after the recovery target");
+                   "Keep keys that were created or re-created after the recovery target. With the "
+                   "--timeline of another history, also keep keys that this cluster has updated");
   command.add_flag("--without-lease", flags->without_lease,
                    "Also restore keys whose lease is gone. They get no lease and never expire");
   command.add_option("--scratch-dir", flags->scratch_dir,

@@ -1,0 +1,128 @@
+#include "cmd/etcddutl/undo/lost/stopped_member.h"
+
+#include <filesystem>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/source.h"
+#include "mvcc/backend/rocks_backend.h"
+#include "proto/wal_metadata.pb.h"
+#include "server/backup/archive/local_record.h"
+#include "server/backup/damaged_log.h"
+#include "server/backup/replay/cancellable_backend.h"
+#include "server/backup/salvage.h"
+#include "server/base/status_macros.h"
+#include "server/config/backend_dir.h"
+#include "server/config/data_dir.h"
+#include "server/datadir/bootstrap_id_file.h"
+#include "server/membership/etcd_release.h"
+#include "server/start/bootstrap.h"
+
+namespace etcdd::undo {
+namespace {
+
+using server::DataDir;
+
+absl::StatusOr<DataDir> LocateMember(base::FileSystem& fs, const std::string& path,
+                                     const std::string& wal_dir, const utl::ScratchDir& scratch) {
+  if (DataDir given(path, wal_dir); fs.Exists(given.VersionFile())) return given;
+  // A link gives a directory that was set aside its usual name.
+  DataDir linked(scratch.PathOf("linked"), wal_dir);
+  std::error_code error;
+  const std::filesystem::path target = std::filesystem::canonical(path, error);
+  if (!error) std::filesystem::create_directory(linked.root(), error);
+  if (!error) std::filesystem::create_directory_symlink(target, linked.MemberDir(), error);
+  if (!error && fs.Exists(linked.VersionFile())) return linked;
+  return absl::NotFoundError(absl::StrCat("cannot read the data of an etcdd member in ", path,
+                                          error ? ": " + error.message() : "",
+                                          ". Check --old-data-dir and its permissions"));
+}
+
+absl::Status CopyMember(const DataDir& from, const DataDir& to,
+                        const replay::ReplayOptions& place) {
+  backup::Offline offline = utl::ThisMachine();
+  offline.progress = place.progress;
+  ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report,
+                         backup::Salvage(offline, from, to, utl::FreeBytes));
+  if (report.lost.empty()) return absl::OkStatus();
+  // A key that cannot be read would look like a lost deletion.
+  return absl::DataLossError(absl::StrCat(
+      "the old data is incomplete: ", report.lost.front().file, ": ", report.lost.front().what,
+      ". If the WAL is on another disk, give --old-wal-dir. Otherwise use another member's "
+      "directory, or the archive"));
+}
+
+absl::StatusOr<StoppedMember> ReplayCopy(const DataDir& copy, const archive::Rules& rules,
+                                         const replay::ReplayOptions& place) {
+  ETCDD_ASSIGN_OR_RETURN(const server::BackendDir database,
+                         server::CurrentBackendDir(*place.fs, copy.SnapDir()));
+  ETCDD_ASSIGN_OR_RETURN(
+      std::shared_ptr<mvcc::Backend> backend,
+      mvcc::OpenRocksBackend(database.path, replay::MemoryShares(place.memory_bytes).backend));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t stored, server::ReadConsistentIndex(*backend));
+
+  // The WAL also holds entries that a later leader has replaced. Their terms tell them apart.
+  std::vector<uint64_t> terms;
+  const auto note_term = [&](const wal::EntryView& entry) {
+    terms.resize(entry.index - stored);
+    terms.back() = entry.term;
+    return absl::OkStatus();
+  };
+  ETCDD_ASSIGN_OR_RETURN(const backup::DamagedLog log,
+                         backup::ReadDamagedLog(*place.fs, copy, stored, note_term));
+  etcdserverpb::Metadata metadata;
+  if (!metadata.ParseFromString(log.metadata))
+    return absl::DataLossError("the WAL names no cluster");
+
+  StoppedMember member;
+  member.cluster_id = metadata.clusterid();
+  archive::File start;
+  start.generation.timeline.cluster_id = member.cluster_id;
+  start.end.index = stored;
+  ETCDD_ASSIGN_OR_RETURN(member.state, replay::Replayer::Open(place, std::move(backend), start));
+  member.committed_revision = member.state->revision();
+  size_t applied = 0;
+  const auto apply_entry = [&](const wal::EntryView& entry) -> absl::Status {
+    if (applied == terms.size() || entry.index != stored + applied + 1 ||
+        entry.term != terms[applied]) {
+      return absl::OkStatus();
+    }
+    archive::ArchivedEntry next;
+    next.entry = {static_cast<raft::EntryType>(entry.type), entry.term, entry.index,
+                  base::Bytes::Copy(entry.data)};
+    next.rules = rules;
+    ETCDD_RETURN_IF_ERROR(member.state->Apply(next));
+    ++applied;
+    if (entry.index <= log.hard_state.commit) member.committed_revision = member.state->revision();
+    return replay::CheckCancelled(place.cancelled);
+  };
+  ETCDD_ASSIGN_OR_RETURN(const backup::DamagedLog replayed,
+                         backup::ReadDamagedLog(*place.fs, copy, stored, apply_entry));
+  if (!replayed.damages.empty()) return absl::DataLossError(replayed.damages.front().what);
+  ETCDD_RETURN_IF_ERROR(member.state->Settle());
+  return member;
+}
+
+}  // namespace
+
+absl::StatusOr<StoppedMember> ReadStoppedMember(const std::string& path, const std::string& wal_dir,
+                                                const utl::ScratchDir& scratch,
+                                                const replay::ReplayOptions& place) {
+  ETCDD_ASSIGN_OR_RETURN(const DataDir dir, LocateMember(*place.fs, path, wal_dir, scratch));
+  const DataDir copy(scratch.PathOf("copy"));
+  ETCDD_RETURN_IF_ERROR(CopyMember(dir, copy, place));
+  archive::Rules rules;
+  ETCDD_ASSIGN_OR_RETURN(const std::string release, server::ClusterRelease(*place.fs, dir));
+  if (!release.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(rules.joined_release, membership::ParseRelease(release));
+  }
+  ETCDD_ASSIGN_OR_RETURN(StoppedMember member, ReplayCopy(copy, rules, place));
+  member.bootstrap_id = server::StoredBootstrapId(*place.fs, dir).value;
+  const auto record = archive::ReadLocalRecord(*place.fs, dir.SnapDir());
+  if (record.has_value() && record->restored_before == 0) member.timeline = record->timeline;
+  return member;
+}
+
+}  // namespace etcdd::undo

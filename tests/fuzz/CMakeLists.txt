@@ -6,7 +6,8 @@ set(parsers
     ${PROJECT_SOURCE_DIR}/mvcc/backend/rocks_manifest.cc
     ${PROJECT_SOURCE_DIR}/server/discovery/dns_resolver.cc
     ${PROJECT_SOURCE_DIR}/server/discovery/srv.cc
-    ${PROJECT_SOURCE_DIR}/server/lifecycle/repair/damage_note.cc
+    ${PROJECT_SOURCE_DIR}/server/datadir/damage_note.cc
+    ${PROJECT_SOURCE_DIR}/server/datadir/failover_record.cc
     ${PROJECT_SOURCE_DIR}/server/http/target.cc
     ${PROJECT_SOURCE_DIR}/server/member/lease_exchange.cc)
 

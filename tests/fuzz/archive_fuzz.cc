@@ -25,6 +25,8 @@ bool FuzzArchiveListing(std::string_view input) {
     files += timeline.files - timeline.origins.size();
     for (const Span& span : timeline.spans) ETCDD_CHECK(span.first.index <= span.last.index);
   }
+  for (const objects::ObjectInfo& one : listing)
+    files += ParseFaultName(one.name).has_value() ? 1 : 0;
   ETCDD_CHECK(files == listing.size());
   return !catalog.timelines.empty();
 }

@@ -9,7 +9,8 @@
 #include "mvcc/index/index_load.h"
 #include "mvcc/index/index_records.h"
 #include "server/base/check.h"
-#include "server/lifecycle/repair/damage_note.h"
+#include "server/datadir/damage_note.h"
+#include "server/datadir/failover_record.h"
 #include "server/os/memory/control_groups.h"
 #include "snap/membership_json.h"
 #include "snap/snapshot_file.h"
@@ -93,14 +94,14 @@ bool FuzzIndexRecords(std::string_view input) {
 // A note is one whatever it holds, and is written again without loss.
 void CheckDamageNote(std::string_view text) {
   const server::DataDir dir("/data");
-  const std::string path = repair::NotePath(dir);
+  const std::string path = server::DamageNotePath(dir);
   testing::FaultFileSystem fs;
   ETCDD_CHECK(fs.CreateDirs(dir.MemberDir()).ok());
   ETCDD_CHECK((*fs.Open(path, base::OpenMode::kCreate))->WriteAt(0, text).ok());
   const auto rewrite = [&] {
-    const auto note = repair::ReadNote(fs, dir);
+    const auto note = server::ReadDamageNote(fs, dir);
     ETCDD_CHECK(note.ok() && note->has_value());
-    ETCDD_CHECK(repair::WriteNote(fs, dir, **note).ok());
+    ETCDD_CHECK(server::WriteDamageNote(fs, dir, **note).ok());
     return *base::ReadFile(fs, path);
   };
   const std::string once = rewrite();
@@ -111,6 +112,9 @@ void CheckDamageNote(std::string_view text) {
 // groups.
 bool FuzzSmallFiles(std::string_view input) {
   CheckDamageNote(input);
+  if (const auto record = server::ParseFailoverRecord(input)) {
+    ETCDD_CHECK(server::ParseFailoverRecord(server::EncodeFailoverRecord(*record)) == record);
+  }
   const testing::Parts parts(input);
   server::FindControlGroups("memory", parts[0], parts[1]);
   snap::DecodeSnapshotFile(input).IgnoreError();

@@ -20,6 +20,7 @@
 #include "server/http/base64.h"
 #include "server/http/target.h"
 #include "server/membership/etcd_release.h"
+#include "server/membership/legacy_answers.h"
 #include "server/net/dialer.h"
 #include "server/net/listen_url.h"
 #include "server/net/tls/name_syntax.h"
@@ -87,6 +88,13 @@ void CheckNames(std::string_view input) {
   wal::ParseSegmentName(input);
 }
 
+void CheckPeerAnswers(std::string_view input) {
+  membership::ParsePeerIdentity(input);
+  membership::PeerIdentity sender;
+  membership::TranslateLegacyAnswer(membership::kEmptySentence + std::string(input), &sender);
+  ETCDD_CHECK(membership::ParsePeerIdentity(membership::EncodePeerIdentity(sender)) == sender);
+}
+
 void CheckEncodings(std::string_view input) {
   http::DecodeBase64(input);
   ETCDD_CHECK(http::DecodeBase64(absl::Base64Escape(Abseil(input))) == input);
@@ -99,6 +107,7 @@ void CheckEncodings(std::string_view input) {
 bool FuzzValues(std::string_view input) {
   CheckVersions(input);
   CheckNames(input);
+  CheckPeerAnswers(input);
   CheckEncodings(input);
   auth::ParseTokenOptions(input).IgnoreError();
   cmd::ParseFeatureGates(input).IgnoreError();

@@ -128,6 +128,9 @@ etcdd_test(NAME sim_scenarios_test
     scenarios_test.cc
     simulation_test.cc
     identity_scenarios_test.cc
+    space_scenarios_test.cc
+    standby_scenarios_test.cc
+    share_scenarios_test.cc
   DEPENDS etcdd_audit etcdd_sim_cluster)
 add_subdirectory(auto)
 add_subdirectory(backup)

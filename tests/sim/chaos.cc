@@ -72,7 +72,7 @@ SimMember* Chaos::RandomAlive() {
 void Chaos::Strike() {
   RestartFallen();
   DisarmAlarms();
-  switch (random_->Uniform(32)) {
+  switch (random_->Uniform(34)) {
     case 0:
     case 1:
     case 2: return Crash();
@@ -103,6 +103,8 @@ void Chaos::Strike() {
     case 27:
     case 28: return Operate();
     case 29: return Misroute();
+    case 30:
+    case 31: return LimitPuts();
     default: return MoveLeader();
   }
 }

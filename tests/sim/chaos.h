@@ -73,6 +73,7 @@ class Chaos {
   bool IsRemoved(SimMember* machine);
   // chaos_slow.cc.
   void StallDisk();
+  void LimitPuts();
   void HangName();
   void StrikeForLong();
   // Damaged files; chaos_damage.cc.

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/config/data_dir.h"
-#include "server/lifecycle/repair/owner.h"
+#include "server/datadir/owner.h"
 #include "tests/sim/chaos.h"
 
 namespace etcdd::sim {
@@ -27,7 +27,7 @@ std::string WalDir() { return server::DataDir(kDataDir).WalDir(); }
 bool IsPlain(SimMember* member) {
   SimDisk& disk = member->disk();
   return member->ready() && !disk.troubled() && !disk.log_damaged() && !disk.storage_damaged() &&
-         !member->has_damage_note() && disk.Exists(repair::OwnerPath(server::DataDir(kDataDir)));
+         !member->has_damage_note() && disk.Exists(server::OwnerPath(server::DataDir(kDataDir)));
 }
 
 }  // namespace

@@ -26,6 +26,21 @@ void Chaos::StallDisk() {
   member->disk().Stall(Up(kStallMax));
 }
 
+void Chaos::LimitPuts() {
+  SimMember* const member = RandomRunning();
+  if (member == nullptr) return;
+  if (random_->Uniform(2) == 0) {
+    Note(member, "puts are slowed");
+    member->disk().Limit(100 + random_->Uniform(2000), UINT64_MAX);
+  } else {
+    Note(member, "disk is short of space");
+    member->disk().Limit(UINT64_MAX, random_->Uniform(6 << 20));
+  }
+  world_->PostAfter(Up(kHangMax), [this, member] {
+    if (!healed_) member->disk().Limit(UINT64_MAX, UINT64_MAX);
+  });
+}
+
 void Chaos::HangName() {
   const std::vector<SimMember*> members = cluster_->Active();
   SimMember* const member = members[random_->Uniform(members.size())];

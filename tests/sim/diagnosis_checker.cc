@@ -5,7 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "server/member/status/overview.h"
+#include "server/health/member/overview.h"
 
 namespace etcdd::sim {
 namespace {

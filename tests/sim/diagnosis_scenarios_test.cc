@@ -10,7 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "server/base/random.h"
-#include "server/member/status/overview.h"
+#include "server/health/member/overview.h"
 #include "tests/sim/diagnosis_checker.h"
 #include "tests/sim/scenario.h"
 
@@ -113,8 +113,9 @@ TEST_P(DiagnosisScenario, NamesTheCausesAndWhatMayFail) {
   StartClients();
   RunFor(absl::Seconds(5));
   for (SimMember* const each : Awake()) {
-    EXPECT_EQ(each->server().overview().last().summary(),
-              size == 3 ? "All is well; 1 member may fail." : "All is well; 2 members may fail.");
+    const std::string& summary = each->server().overview().last().summary();
+    EXPECT_EQ(summary.substr(0, summary.find('.')),
+              size == 3 ? "All is well; 1 member may fail" : "All is well; 2 members may fail");
   }
   for (uint64_t faults = random_->Uniform(size == 3 ? 3 : 4); faults > 0; --faults) Strike();
   RunFor(absl::Seconds(2 * kTimeoutsToDiagnose));

@@ -1,11 +1,15 @@
 // Historic bugs of etcd and its raft library that could happen in this code, each under its number
 // or the name of the upstream test; README.md has the table.
 
+#include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/config/data_dir.h"
+#include "server/images/image_transfer.h"
 #include "tests/sim/scenario.h"
 
 namespace etcdd::sim {
@@ -262,6 +266,79 @@ TEST_F(Scenario, LaggingFollowerCatchesUpByImage) {
   Cut(lagging, false);
   Finish();
   EXPECT_GT(probe("image received"), 0);
+}
+
+std::vector<std::string> UnusedDatabases(SimMember* member) {
+  auto names = member->disk().List(server::DataDir(kDataDir).SnapDir()).value();
+  std::erase_if(names, [](const std::string& name) { return !name.starts_with("etcdd.db.tmp"); });
+  return names;
+}
+
+// Transfers the leader's state, and returns the message that raft has not seen yet.
+raft::Message TransferState(SimMember* leader, SimMember* to) {
+  server::EtcdServer& from = leader->server();
+  const auto image = server::ImageOf({std::shared_ptr<void>(), &from.backend()}).value();
+  const auto snapshot = std::make_shared<raft::Snapshot>();
+  snapshot->index = image.index;
+  snapshot->term = from.raft_term();
+  for (const auto& one : from.cluster().members()) snapshot->conf_state.voters.push_back(one.id);
+  raft::Message message;
+  message.type = raft::MessageType::kSnap;
+  message.from = from.identity().member_id;
+  message.to = to->server().identity().member_id;
+  message.term = snapshot->term;
+  message.snapshot = snapshot;
+  const auto sink = to->server().events().OnImage(message).value();
+  for (std::string piece; !(piece = image.source->Next().value()).empty();) {
+    EXPECT_EQ(sink->Append(piece), absl::OkStatus());
+  }
+  EXPECT_EQ(sink->Commit(), absl::OkStatus());
+  return message;
+}
+
+TEST_F(Scenario, IgnoredAndRepeatedImagesLeaveNothing) {
+  Start(3);
+  SimMember* const leader = Leader();
+  SimMember* const lagging = Follower();
+  Cut(lagging, true);
+  PutMany(leader, 5);
+  raft::Message outdated = TransferState(leader, lagging);
+  outdated.term = 1;
+  ASSERT_EQ(UnusedDatabases(lagging).size(), 1u);
+  lagging->server().events().OnMessage(outdated);
+  RunFor(absl::Seconds(1));
+  EXPECT_THAT(UnusedDatabases(lagging), ::testing::IsEmpty());
+
+  for (int i = 0; i < 2; ++i) lagging->server().events().OnMessage(TransferState(leader, lagging));
+  RunFor(absl::Seconds(1));
+  EXPECT_GE(lagging->server().applied_index(), outdated.snapshot->index);
+  EXPECT_THAT(UnusedDatabases(lagging), ::testing::IsEmpty());
+  Cut(lagging, false);
+  Finish();
+}
+
+// After the first crash the leader sends entries, and no second image. They commit the index of a
+// snapshot record that the crash may have left. The second start must find the state at that index.
+TEST_F(Scenario, EntriesFollowAnInterruptedImage) {
+  Start(3, [](MemberSettings* settings) { settings->flags.snapshot_catchup_entries = 1000; });
+  SimMember* const lagging = Follower();
+  for (uint64_t writes = 0; writes < 16; ++writes) {
+    Cut(lagging, true);
+    PutMany(Leader(lagging), 3);
+    lagging->server().events().OnMessage(TransferState(Leader(lagging), lagging));
+    lagging->disk().LosePowerAfter(writes);
+    RunFor(absl::Seconds(1));
+    lagging->disk().Repair();
+    Cut(lagging, false);
+    for (int start = 0; start < 2; ++start) {
+      if (lagging->running()) Crash(lagging, CrashKind::kKill);
+      Restart(lagging);
+      RunFor(absl::Seconds(2));
+      ASSERT_THAT(UnusedDatabases(lagging), ::testing::IsEmpty());
+    }
+  }
+  Finish();
+  EXPECT_EQ(probe("image sent"), 0);
 }
 
 // BOOT-037: a crash anywhere between receiving an image and using it.

@@ -52,7 +52,7 @@ SimMember* Sender::PickMember() {
     favourite_ = (*world_.members)[random_->Uniform(world_.members->size())].get();
   }
   // A learner serves hardly anything (CLUS-031).
-  if (!favourite_->running() || favourite_->server().is_learner()) favourite_ = nullptr;
+  if (!favourite_->running() || favourite_->server().refuses_as_learner()) favourite_ = nullptr;
   return favourite_;
 }
 

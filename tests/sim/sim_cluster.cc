@@ -163,7 +163,7 @@ void SimCluster::OnRunning(SimMember* member) {
 }
 
 // A repair of whole files does harm: it costs a copy of all data, or a vote.
-void SimCluster::OnDamage(SimMember* member, const repair::Damage& damage) {
+void SimCluster::OnDamage(SimMember* member, const server::Damage& damage) {
   const bool of_log = damage.part == server::DamagedPart::kLog;
   Note(member,
        absl::StrCat(of_log ? "log" : "storage", " found damaged ",

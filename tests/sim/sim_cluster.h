@@ -82,7 +82,7 @@ class SimCluster {
   // `what` is also a probe.
   void Note(SimMember* member, const std::string& what, const std::string& detail = "");
   void OnRunning(SimMember* member);
-  void OnDamage(SimMember* member, const repair::Damage& damage);
+  void OnDamage(SimMember* member, const server::Damage& damage);
   void OnRepaired(SimMember* member, Repaired what);
   void OnExit(SimMember* member, const absl::Status& status);
 

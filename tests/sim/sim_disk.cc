@@ -36,10 +36,11 @@ class SimFile final : public base::File {
   }
   using base::File::WriteAt;
   absl::Status WriteAt(uint64_t offset, absl::Span<const std::string_view> pieces) override {
+    for (const std::string_view piece : pieces) unsynced_bytes_ += piece.size();
     return file_->WriteAt(offset, pieces);
   }
   absl::Status Sync() override {
-    disk_->ChargeSync();
+    disk_->ChargeSync(std::exchange(unsynced_bytes_, 0));
     return file_->Sync();
   }
   absl::Status Truncate(uint64_t size) override { return file_->Truncate(size); }
@@ -50,6 +51,7 @@ class SimFile final : public base::File {
  private:
   SimDisk* const disk_;
   const std::unique_ptr<base::File> file_;
+  uint64_t unsynced_bytes_ = 0;
 };
 
 class OpenedView final : public mvcc::View {
@@ -106,10 +108,9 @@ class OpenedBackend final : public mvcc::PlainBackend {
     ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
     return backend_->Flush();
   }
-  void CompactHint(std::string_view end, uint64_t goal) override {
-    backend_->CompactHint(end, goal);
-  }
+  void CompactHint(uint64_t deleted_bytes) override { backend_->CompactHint(deleted_bytes); }
   void WhenCompacted(Compacted done) override { backend_->WhenCompacted(std::move(done)); }
+  uint64_t PutBytesPerSecondMax() const override { return disk_->put_rate(); }
   uint64_t SizeBytes() const override { return backend_->SizeBytes(); }
   uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
 
@@ -286,7 +287,9 @@ void SimDisk::PutFiles(const Files& files) {
 
 // --- Trouble -------------------------------------------------------------------------------------
 
-void SimDisk::ChargeSync() { scheduler_->Charge(DrawSyncTime()); }
+void SimDisk::ChargeSync(uint64_t bytes) {
+  scheduler_->Charge(DrawSyncTime() + time_per_byte_ * static_cast<int64_t>(bytes));
+}
 
 absl::Duration SimDisk::DrawFlushTime() {
   return std::max(DrawSyncTime(), flushes_stalled_until_ - scheduler_->Now());
@@ -336,6 +339,7 @@ void SimDisk::Repair() {
   files_->SetCapacity(std::nullopt);
   files_->ClearFaults();
   files_->PowerOffAfter(std::numeric_limits<uint64_t>::max());
+  put_rate_ = free_bytes_ = UINT64_MAX;
   EndSlowness();
   rotten_ = nullptr;
 }

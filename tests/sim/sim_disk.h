@@ -61,21 +61,33 @@ class SimDisk final : public base::FileSystem {
   void EndSlowness() { speed_.reset(); }
   // For good: each sync takes between half of this time and all of it. The disk is sound.
   void SetUsualSync(absl::Duration sync) { usual_ = {.sync_min = sync / 2, .sync_max = sync}; }
+  // For good: a sync takes so much longer for each byte that was written to its file.
+  void set_time_per_byte(absl::Duration time) { time_per_byte_ = time; }
   // No sync that begins within this time ends before it is over. Repair does not shorten it.
   void Stall(absl::Duration duration);
   bool stalled() const { return scheduler_->Now() < stalled_until_; }
   // The same for the flushes of backends alone: the WAL works.
   void StallFlushes(absl::Duration duration);
   bool flushes_stalled() const { return scheduler_->Now() < flushes_stalled_until_; }
+  // Until Repair, the backends ask for this rate of puts, and the member measures so much free
+  // space. No write fails for that.
+  void Limit(uint64_t put_bytes_per_second, uint64_t free_bytes) {
+    put_rate_ = put_bytes_per_second;
+    free_bytes_ = free_bytes;
+    ++mishaps_;
+  }
+  uint64_t put_rate() const { return put_rate_; }
+  uint64_t free_bytes() const { return free_bytes_; }
   // It is as fast as usual, and nothing below is wrong with it.
   bool sound() const {
     return !speed_.has_value() && !stalled() && !full_ && !faulty_ && !storage_damaged_ &&
-           !log_damaged_ && !mislaid_ && !flushes_stalled();
+           !log_damaged_ && !mislaid_ && !flushes_stalled() && put_rate_ == UINT64_MAX &&
+           free_bytes_ == UINT64_MAX;
   }
   // Counts the times that it was slowed down.
   uint64_t mishaps() const { return mishaps_; }
   // Sleeps for one sync, as a device does.
-  void ChargeSync();
+  void ChargeSync(uint64_t bytes = 0);
   // How long the flush of a memtable takes if it begins now.
   absl::Duration DrawFlushTime();
 
@@ -157,10 +169,13 @@ class SimDisk final : public base::FileSystem {
   Scheduler* const scheduler_;
   const std::unique_ptr<base::Random> random_;
   DiskSpeed usual_;
+  absl::Duration time_per_byte_;
   std::optional<DiskSpeed> speed_;
   absl::Duration stalled_until_;
   absl::Duration flushes_stalled_until_;
   uint64_t mishaps_ = 0;
+  uint64_t put_rate_ = UINT64_MAX;
+  uint64_t free_bytes_ = UINT64_MAX;
   std::unique_ptr<testing::FaultFileSystem> files_;
   std::map<int, mvcc::MemBackend> backends_;  // by the number in the directory's file CURRENT
   int last_backend_ = 0;

@@ -34,18 +34,22 @@ absl::Status SimHost::Listen(const server::Config& /*config*/) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<server::PeerReply> SimHost::Ask(std::vector<std::string> urls,
-                                               server::PeerRequest request,
-                                               absl::Duration timeout) {
-  absl::StatusOr<server::PeerReply> answer = absl::UnavailableError("the process is gone");
-  if (member_->killed()) return answer;
+void SimHost::Send(std::vector<std::string> urls, server::PeerRequest request,
+                   absl::Duration timeout, server::PeerClient::Done done) {
+  if (member_->killed()) return;
   endpoint_->Ask(std::move(urls), std::move(request), timeout,
-                 [this, &answer](absl::StatusOr<server::PeerReply> reply) {
-                   answer = std::move(reply);
-                   member_->Wake();
+                 [this, done = std::move(done)](server::PeerAnswer answer) mutable {
+                   done(std::move(answer));
+                   if (std::exchange(awaits_answer_, false)) member_->Wake();
                  });
-  member_->Block();
-  return answer;
+}
+
+bool SimHost::AwaitAnswer(absl::FunctionRef<bool()> has_arrived) {
+  while (!has_arrived()) {
+    awaits_answer_ = true;
+    if (!member_->Block()) return false;
+  }
+  return true;
 }
 
 bool SimHost::SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) {

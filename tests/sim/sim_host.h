@@ -29,10 +29,13 @@ class SimHost final : public server::Host {
   base::Random& random() override;
   bool Wait(absl::Duration duration) override;
   absl::Status Listen(const server::Config& config) override;
-  void RefuseWith(std::string_view text) override { endpoint_->RefuseWith(text); }
+  void RefuseWith(membership::Activity activity, std::string_view text) override {
+    endpoint_->RefuseWith(activity, text);
+  }
   uint64_t TakeCallingCluster() override { return network_->CallingCluster(*endpoint_); }
-  absl::StatusOr<server::PeerReply> Ask(std::vector<std::string> urls, server::PeerRequest request,
-                                        absl::Duration timeout) override;
+  void Send(std::vector<std::string> urls, server::PeerRequest request, absl::Duration timeout,
+            server::PeerClient::Done done) override;
+  bool AwaitAnswer(absl::FunctionRef<bool()> has_arrived) override;
   bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) override;
   void Connect(Identity self) override { id_ = self.member_id; }
   consensus::Transport* transport() override { return endpoint_.get(); }
@@ -54,6 +57,7 @@ class SimHost final : public server::Host {
   std::unique_ptr<SimStrand> blocking_;  // pulls and writes images
   std::unique_ptr<SimNetwork::Endpoint> endpoint_;
   uint64_t id_ = 0;
+  bool awaits_answer_ = false;  // a late answer must not end any other wait
 };
 
 }  // namespace etcdd::sim

@@ -8,7 +8,7 @@
 #include "server/base/check.h"
 #include "server/base/metrics.h"
 #include "server/http/peer_pages.h"
-#include "server/images/image_transfer.h"
+#include "server/images/receive_image.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/repair/repair.h"
 #include "server/lifecycle/restart_loop.h"
@@ -41,18 +41,19 @@ void WriteJwtKey(testing::FaultFileSystem& files) {
 
 // What the daemon has for one run of its member.
 struct SimMember::Run {
-  explicit Run(SimMember* member)
+  Run(SimMember* member, server::RunHistory* history)
       : settings(member->settings_),
+        config(member->config_),
         random(base::NewSeededRandom(member->random_->Next())),
         host(member, member->world_.scheduler, member->world_.network),
         wal(std::in_place, member->world_.scheduler, &member->clock_),
         background(std::in_place, member->world_.scheduler, &member->clock_),
-        run(&member->config_, Parts(member)) {}
+        run(&config, Parts(member, history)) {}
 
-  server::MemberRun::Parts Parts(SimMember* member) {
-    server::MemberRun::Parts parts;
+  server::RunParts Parts(SimMember* member, server::RunHistory* history) {
+    server::RunParts parts;
     parts.host = &host;
-    parts.history = member->history_;
+    parts.history = history;
     parts.server.strand = &host.loop();
     parts.server.wal_strand = &*wal;
     parts.server.background = &*background;
@@ -60,6 +61,9 @@ struct SimMember::Run {
     parts.server.clock = &member->clock_;
     parts.server.random = random.get();
     parts.server.metrics = &counts;
+    parts.server.disk_free_bytes = [member] { return member->disk_.free_bytes(); };
+    parts.server.database_free_bytes = parts.server.disk_free_bytes;
+    parts.server.measure_disks = [] {};
     member->requests_.AddParts(settings.requests, &parts.server);
     parts.server.on_fatal = [this, member](const absl::Status& status) {
       end = status;
@@ -69,8 +73,8 @@ struct SimMember::Run {
     parts.open_backend = [member](const std::string& path) {
       return member->disk_.OpenBackend(path);
     };
-    parts.receive_state = [](snap::DbFiles& files, const raft::Snapshot& snapshot) {
-      return server::ReceiveImage(files, snapshot.index);
+    parts.receive_state = [](server::InstallOptions options, const raft::Snapshot& snapshot) {
+      return server::ReceiveImage(std::move(options), snapshot.index);
     };
     parts.read_archive = settings.read_archive;
     parts.restore = settings.restore;
@@ -91,6 +95,7 @@ struct SimMember::Run {
   }
 
   const MemberSettings settings;
+  server::Config config;
   const std::unique_ptr<base::Random> random;
   base::Metrics metrics;
   server::ServerMetrics counts{&metrics};
@@ -184,7 +189,7 @@ void SimMember::SetPaused(bool paused) {
 }
 
 bool SimMember::has_damage_note() {
-  return disk_.Exists(repair::NotePath(server::DataDir(kDataDir)));
+  return disk_.Exists(server::DamageNotePath(server::DataDir(kDataDir)));
 }
 
 // --- Within the process --------------------------------------------------------------------------
@@ -194,26 +199,35 @@ bool SimMember::Block() {
   return !killed_;
 }
 
+// The simulator exchanges a directory only while no process runs.
+class SimMember::Process final : public server::MemberProcess {
+ public:
+  explicit Process(SimMember* member) : member_(*member) {}
+
+  server::RunEnd RunOnce(server::RunHistory* history) override { return member_.RunOnce(history); }
+  absl::StatusOr<server::DamagedPart> Repair(const server::Damage& damage) override {
+    return member_.Repair(damage);
+  }
+  void WaitForSpace(const absl::Status& /*failure*/) override {
+    SimHost(&member_, member_.world_.scheduler, member_.world_.network).Wait(absl::Seconds(1));
+  }
+  bool IsInterrupted() override { return member_.killed_; }
+  bool HasLostDirectory() override { return false; }
+  std::optional<server::Owner> OwnerOfNewDirectory() override { return std::nullopt; }
+  void UseNewDirectory() override {}
+
+ private:
+  SimMember& member_;
+};
+
 absl::Status SimMember::Main() {
-  server::RunHistory history;
-  history_ = &history;
-  absl::Status end;
-  const absl::Status repaired = server::RunAndRepair(
-      clock_,
-      [&](const server::RepairCounts&) {
-        std::optional<repair::Damage> damage;
-        for (bool again = true; again && !killed_; again = server::IsRestart(end)) {
-          end = RunOnce(&damage);
-        }
-        return killed_ ? std::nullopt : damage;
-      },
-      [this](const repair::Damage& damage) { return Repair(damage); });
-  return repaired.ok() ? end : repaired;
+  Process process(this);
+  return server::RunMember(config_, clock_, process).status;
 }
 
-absl::Status SimMember::RunOnce(std::optional<repair::Damage>* damage) {
+server::RunEnd SimMember::RunOnce(server::RunHistory* history) {
   const size_t broken = CountBrokenSegments();
-  Run run(this);
+  Run run(this, history);
   run.end = run.run.Open();
   if (run.end.ok() && !killed_) {
     cut_torn_tail_ = CountBrokenSegments() > broken;
@@ -230,16 +244,10 @@ absl::Status SimMember::RunOnce(std::optional<repair::Damage>* damage) {
   requests_.End();
   run.pages.reset();
   run.run.Close();
-  *damage = run.run.damage();
-  return run.end;
+  return {run.end, run.run.damage()};
 }
 
 void SimMember::Serve(Run& run) {
-  if (run.run.is_isolated()) {
-    run.host.loop().Post([&run] { run.run.Start([] {}); });
-    Block();
-    return;
-  }
   run_ = &run;
   server_ = run.run.server();
   strand_ = &run.host.loop();
@@ -268,10 +276,12 @@ void SimMember::Serve(Run& run) {
   ready_ = false;
 }
 
-absl::StatusOr<server::DamagedPart> SimMember::Repair(const repair::Damage& damage) {
+absl::StatusOr<server::DamagedPart> SimMember::Repair(const server::Damage& damage) {
   if (!damage.removed) world_.on_damage(this, damage);
   SimHost host(this, world_.scheduler, world_.network);
-  const absl::StatusOr<server::DamagedPart> part = repair::Repair(host, config_, damage);
+  server::InstallOptions receiving;
+  receiving.open_backend = [this](const std::string& path) { return disk_.OpenBackend(path); };
+  const absl::StatusOr<server::DamagedPart> part = repair::Repair(host, config_, damage, receiving);
   if (!part.ok() || killed_ || damage.removed) return part;
   if (*part == server::DamagedPart::kLog) {
     world_.on_repaired(this, Repaired::kLog);

@@ -18,8 +18,8 @@
 #include "server/base/random.h"
 #include "server/base/threads/pausable_work.h"
 #include "server/config/config.h"
+#include "server/datadir/damage_note.h"
 #include "server/images/snapshot_provider.h"
-#include "server/lifecycle/repair/damage_note.h"
 #include "server/member/cluster/members.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/etcd_server.h"
@@ -37,6 +37,7 @@
 #include "tests/sim/sim_network.h"
 
 namespace etcdd::server {
+struct RunEnd;
 struct RunHistory;
 }  // namespace etcdd::server
 
@@ -66,7 +67,7 @@ struct MemberSettings {
   absl::Duration compaction_pause_max = server::EtcdServerOptions().compaction_pause_max;
   uint64_t pool_bytes = server::MemoryBudget().pool_bytes;
   int64_t drift_ppm = 0;
-  // These may be empty. The last two are those of MemberRun::Parts.
+  // These may be empty. The last two are those of RunParts.
   std::function<std::unique_ptr<Attachment>(SimMember*)> attach;
   std::function<absl::Status()> read_archive;
   std::function<absl::Status(const server::BootstrapOptions&)> restore;
@@ -90,7 +91,7 @@ class SimMember {
     // These three are called within the process, and must not end it. It has made a server; it
     // begins a repair; it has finished one.
     std::function<void(SimMember*)> on_running;
-    std::function<void(SimMember*, const repair::Damage&)> on_damage;
+    std::function<void(SimMember*, const server::Damage&)> on_damage;
     std::function<void(SimMember*, Repaired)> on_repaired;
     // The process has ended by itself. OK: the member was removed from its cluster.
     std::function<void(SimMember*, const absl::Status&)> on_exit;
@@ -151,12 +152,12 @@ class SimMember {
   bool killed() const { return killed_; }
 
  private:
+  class Process;
   struct Run;
 
   absl::Status Main();
-  // Returns why the run ended, as World::on_exit gets it.
-  absl::Status RunOnce(std::optional<repair::Damage>* damage);
-  absl::StatusOr<server::DamagedPart> Repair(const repair::Damage& damage);
+  server::RunEnd RunOnce(server::RunHistory* history);
+  absl::StatusOr<server::DamagedPart> Repair(const server::Damage& damage);
   void Serve(Run& run);
   void Resume();
   void ReportExit();
@@ -181,7 +182,6 @@ class SimMember {
   // Of the process.
   std::optional<base::PausableWork> process_;  // while it is alive
   server::Config config_;
-  server::RunHistory* history_ = nullptr;  // on its stack
   absl::Status exit_;
   uint64_t wakes_ = 0;  // counts, so that a wake-up that is late is dropped
   bool killed_ = false;

@@ -360,7 +360,8 @@ void SimNetwork::Ask(Endpoint* from, const std::vector<std::string>& urls,
       [this, to, here, there, request = std::move(request), finish, waiting, caller,
        asker = from->number_] {
         if (IsCut(here, there)) return;
-        const membership::PeerIdentity own = to->IdentityFor(caller.member_id);
+        membership::PeerIdentity own = to->IdentityFor(caller.member_id);
+        if (to->pages_ == nullptr) own.activity = to->activity_;
         auto answer = [=, this](server::PeerReply reply) {
           reply.sender = own;
           const auto back = endpoints_.find(here);

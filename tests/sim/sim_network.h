@@ -154,7 +154,10 @@ class SimNetwork::Endpoint final : public consensus::Transport, public server::P
   Endpoint(SimNetwork* network, SimMember* member, SimStrand* loop, SimStrand* blocking);
 
   // Until Serve, questions get status 503 with this text.
-  void RefuseWith(std::string_view text) { refusal_ = text; }
+  void RefuseWith(membership::Activity activity, std::string_view text) {
+    activity_ = activity;
+    refusal_ = text;
+  }
   // Messages and images for member `id` go to `events` from now on.
   void Receive(raft::NodeId id, consensus::TransportEvents* events);
   void Serve(const http::PeerPages* pages);
@@ -186,6 +189,7 @@ class SimNetwork::Endpoint final : public consensus::Transport, public server::P
   const uint64_t number_;  // tells the endpoints of one machine apart
   const absl::Duration started_;
   std::set<uint64_t> answered_by_;  // numbers of the endpoints to which a connection is kept
+  membership::Activity activity_ = membership::Activity::kUntold;
   std::string refusal_ = "this member is starting";
   raft::NodeId id_ = raft::kNoNode;
   consensus::TransportEvents* events_ = nullptr;

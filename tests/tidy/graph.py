@@ -11,7 +11,9 @@ _DOMAIN = ["server/membership/", "server/lease/", "server/auth/"]
 _CORE = _FLOOR + _DOMAIN + [
     "raft/", "wal/", "snap/", "mvcc/", "server/config/", "server/os/memory/", "server/apply/",
     "server/consensus/"]
-_MEMBER = _CORE + ["server/start/", "server/images/", "server/upkeep/", "server/member/"]
+_MEMBER = _CORE + [
+    "server/start/", "server/datadir/", "server/images/", "server/upkeep/", "server/member/",
+    "server/health/", "server/health/member/"]
 
 # Zone -> the places its files may include besides the zone itself. The longest zone that a path
 # starts with counts.
@@ -31,7 +33,8 @@ OURS = {
     "server/backup/objects/": ["server/base/", "server/os/"],
     "server/metrics/": ["server/base/"],
     "server/os/memory/": ["server/base/"],
-    "server/config/": ["server/base/", "server/os/", "server/os/memory/"],
+    "server/config/": [
+        "server/base/", "server/datadir/file_names.h", "server/os/", "server/os/memory/"],
     "server/crypto/": [],
     "server/membership/": _FLOOR + ["mvcc/backend/"],
     "server/lease/": _FLOOR + ["mvcc/backend/", "mvcc/lease_attacher.h"],
@@ -40,10 +43,16 @@ OURS = {
     "server/apply/": _FLOOR + ["mvcc/"] + _DOMAIN,
     "server/consensus/": _FLOOR + ["raft/", "wal/", "snap/"],
     "server/start/": _CORE,
+    "server/datadir/": _CORE + ["server/start/"],
     "server/images/": _CORE + ["server/start/"],
     "server/upkeep/": _CORE,
     "server/metrics/top/": _FLOOR,
     "server/member/": _MEMBER + ["server/metrics/top/"],
+    "server/health/": _FLOOR,
+    "server/health/member/": _MEMBER,
+    "server/health/process/": _MEMBER + [
+        "server/backup/archive/", "server/backup/archive/shipping/", "server/lifecycle/",
+        "server/lifecycle/joining/", "server/os/"],
     "server/backup/": _MEMBER,
     "server/backup/archive/": _MEMBER + ["server/backup/", "server/backup/objects/"],
     "server/backup/archive/shipping/": _MEMBER + [
@@ -64,7 +73,8 @@ OURS = {
     "server/process/": ["server/base/", "server/os/memory/", "server/net/", "server/os/"],
     "server/transport/": _FLOOR + [
         "raft/", "server/consensus/transport.h", "server/http/amended_exchange.h",
-        "server/membership/peer_client.h", "server/membership/peer_identity.h", "server/net/"],
+        "server/membership/legacy_answers.h", "server/membership/peer_client.h",
+        "server/membership/peer_identity.h", "server/net/"],
     "server/client/": _FLOOR + [
         "server/config/url.h", "server/net/tls/tls_context.h", "server/net/tls/tls_socket.h",
         "server/net/tls/tls_verify.h", "server/os/"],
@@ -72,7 +82,8 @@ OURS = {
         "server/client/", "server/config/", "server/membership/", "server/os/"],
     "server/http/": _FLOOR + [
         "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h",
-        "server/metrics/top/", "server/images/snapshot_provider.h"],
+        "server/metrics/top/", "server/images/snapshot_provider.h", "server/health/member/",
+        "server/membership/peer_hash.h"],
     "server/http/console/": ["server/base/", "server/http/", "server/net/http1/http1.h"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
     "server/proxy/": [
@@ -101,7 +112,8 @@ _RIM = ["server/net/", "server/http/", "server/transport/", "server/client/", "s
 THIRD_PARTY = [
     (r"spdlog/|fmt/", ["server/base/log.cc"], "log with server/base/log.h"),
     (r"curl/|pugixml", ["server/backup/objects/s3/"], "use server/backup/objects/object_store.h"),
-    (r"rocksdb/", ["mvcc/backend/rocks_*", "tests/mvcc/"], "use mvcc/backend/backend.h"),
+    (r"rocksdb/", ["mvcc/backend/rocks_*", "tests/mvcc/", "tests/bench/cleanup_bench.cc"],
+     "use mvcc/backend/backend.h"),
     (r"boost/context/", ["server/base/threads/pausable_work.cc"], "use base::PausableWork"),
     (r"nghttp2/|boost/(?!context/)", _RIM, "the network lives at the rim; take an interface"),
     (r"openssl/|crypt\.h", _RIM + ["server/auth/", "server/backup/", "server/membership/",

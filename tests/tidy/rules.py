@@ -22,8 +22,9 @@ _FREE = r"(?<![\w.>:])(?:std::|::)?"
 # (pattern, places where it is allowed, what to use instead)
 BANNED = [
     (r"\bsleep_for\b|\bsleep_until\b|\bSleepFor\s*\(|" + _FREE + r"(?:usleep|nanosleep|sleep)\s*\(",
-     ["cmd/etcddutl/doctor/examine.cc", "cmd/etcddutl/usage/levels.cc",
+     ["cmd/etcddutl/doctor/checked_overview.cc", "cmd/etcddutl/usage/levels.cc",
       "cmd/etcddutl/resize_command.cc",  # they ask a member again
+      "tests/bench/cleanup_bench.cc",  # it waits until the process stops writing
       "server/base/disk/write_pacer.cc"],  # it slows down a job that has its own thread
      "post a timer on a Strand, or wait for the event; tests advance FakeClock"),
     (_FREE + r"s?rand\s*\(|\brandom_device\b", [], "base::Random"),
@@ -46,6 +47,9 @@ BANNED = [
      _OUTSIDE, "base::FileSystem"),
     (r"\bstd::(?:recursive_|shared_|timed_)?mutex\b|\bstd::condition_variable", _OUTSIDE,
      "absl::Mutex with ABSL_GUARDED_BY"),
+    (r"\boverview(?:_|\(\))?(?:->|\.)last\(\)|\bConditionTexts\(",
+     _OUTSIDE + ["server/health/", "server/rpc/overview_service.cc"],
+     "the typed facts of server/health/facts.h; the report is for people"),
     (r"\bthrow\b", ["cmd/etcdd/yaml_value.cc"], "absl::Status"),
     (r"\bHexStringToBytes\b", [],  # the Abseil of Debian 13 deprecates it
      "base::TakePercentEscape, or Unhex in tests"),

@@ -262,6 +262,7 @@ class ReferencesTest(unittest.TestCase):
 
 class BannedCallsTest(unittest.TestCase):
     BAD = [
+        ("server/member/a.cc", "return overview->last().summary().empty();"),
         ("server/http/a.cc", "text = absl::HexStringToBytes(digits);"),
         ("raft/a.cc", "std::this_thread::sleep_for(x);"), ("tests/raft/a.cc", "usleep(10);"),
         ("tests/e2e/a.cc", "absl::SleepFor(x);"), ("wal/a.cc", "::sleep(1);"),

@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <string>
 #include <utility>
 #include <vector>
 
-#include "server/lifecycle/repair/owner.h"
+#include "server/datadir/owner.h"
+#include "server/membership/successor_id.h"
+#include "tests/sim/auto/two_disks.h"
 
 namespace etcdd::sim {
 namespace {
@@ -33,6 +36,8 @@ class AutoAccidents {
                                  &AutoAccidents::Copy,
                                  &AutoAccidents::RollBack,
                                  &AutoAccidents::DamageLog,
+                                 &AutoAccidents::LoseOneDisk,
+                                 &AutoAccidents::UnmountOneDiskEach,
                                  &AutoAccidents::Partition,
                                  &AutoAccidents::Partition,
                                  &AutoAccidents::SwapAddresses,
@@ -157,7 +162,7 @@ class AutoAccidents {
     SimDisk& disk = machine->member->disk();
     return fleet_.IsAtFullStrength() && size() > 1 && !disk.troubled() &&
            !machine->member->has_damage_note() &&
-           disk.Exists(repair::OwnerPath(server::DataDir(kDataDir)));
+           disk.Exists(server::OwnerPath(server::DataDir(kDataDir)));
   }
 
   static SimDisk::Files NoFiles() { return {kDataDir, {}, {}, {}}; }
@@ -261,6 +266,54 @@ class AutoAccidents {
     MayLosePower(one);
   }
 
+  int64_t PowerCutsInWrites() {
+    const auto& counts = fleet_.trace().probes();
+    const auto found = counts.find("auto: power goes in a write");
+    return found == counts.end() ? 0 : found->second;
+  }
+
+  // The member heals and keeps the other disk's files. The lost disk may return afterwards.
+  void LoseOneDisk() {
+    Machine* const one = Victim();
+    if (one == nullptr || !IsPlain(one)) return;
+    const bool loses_wal = OneIn(2);
+    fleet_.Note(loses_wal ? "lost WAL disk" : "lost data disk", one);
+    const uint64_t successor = membership::SuccessorId(one->member->server().cluster().cluster_id(),
+                                                       one->member->id(), /*was_learner=*/false);
+    const int64_t power_cuts = PowerCutsInWrites();
+    const SimDisk::Files old = Lose(one, NoFiles());
+    Lose(one, loses_wal ? TwoDisks(old, NoFiles()) : TwoDisks(NoFiles(), old));
+    Wait(8);
+    if (!Settle() || !fleet_.RunUntil(kFullStrengthMax, [&] { return IsPlain(one); })) return;
+    const SimDisk::Files healed = one->member->disk().CopyFiles(kDataDir);
+    // Unlike a file system with a journal, the simulated disk may lose both names of a file that
+    // moves to another directory while the power goes.
+    const bool may_lose_name = !loses_wal && PowerCutsInWrites() != power_cuts;
+    if (!may_lose_name && !KeepsOtherDisk(healed, loses_wal)) {
+      fleet_.Fail("the files of the other disk are gone");
+    }
+    // If the others forgot its vacancy, it has a random id and refuses the old disk.
+    if (OneIn(2) || one->member->id() != successor) return;
+    fleet_.Note("a lost disk returns", one);
+    Lose(one, loses_wal ? TwoDisks(healed, old) : TwoDisks(old, healed));
+  }
+
+  // Without a quorum, no member may give up its id or its files.
+  void UnmountOneDiskEach() {
+    if (size() == 1 || !Settle()) return;
+    if (!std::ranges::all_of(fleet_.Wanted(), [this](Machine* one) { return IsPlain(one); }))
+      return;
+    fleet_.Note("all WAL disks are unmounted");
+    std::vector<std::pair<Machine*, SimDisk::Files>> held;
+    for (Machine* const one : fleet_.Wanted()) {
+      fleet_.SetList(one, size());
+      held.emplace_back(one, Exchange(one, NoFiles()));
+      Exchange(one, TwoDisks(held.back().second, NoFiles()));
+    }
+    Wait(20);
+    for (const auto& [one, files] : held) Exchange(one, TwoDisks(Exchange(one, NoFiles()), files));
+  }
+
   // The empty ones must wait, also if the rest is silent. Without an archive one disk stays.
   void UnmountMajority() {
     if (size() == 1 && !fleet_.has_archive()) return;
@@ -338,10 +391,21 @@ class AutoAccidents {
     flags.initial_cluster_state = "new";
     flags.initial_cluster = {{flags.name, flags.initial_advertise_peer_urls}};
     one->is_apart = true;
-    fleet_.RunUntil(kFullStrengthMax, [one] { return one->member->ready(); });
+    one->has_clients = OneIn(2);
+    fleet_.RunUntil(kFullStrengthMax, [one] {
+      return one->member->ready() &&
+             (!one->has_clients || one->member->server().store().revision() > 1);
+    });
     fleet_.Crash(one, CrashKind::kKill);
     flags.initial_cluster_state = "auto";
     fleet_.SetList(one, size());
+    if (!std::exchange(one->has_clients, true)) {
+      fleet_.Note("an unused cluster steps aside", one);
+      one->is_apart = false;
+      MayLosePower(one);
+      Settle();
+      return;
+    }
     if (OneIn(2)) {
       Isolate(one);
       if (!fleet_.RunUntil(kFullStrengthMax, [one] { return one->member->ready(); })) {
@@ -365,7 +429,19 @@ class AutoAccidents {
     }
     for (Machine* const one : flagged) one->member->Start();
     Settle();
-    for (Machine* const one : flagged) one->member->settings().flags.force_new_cluster = false;
+    // After a power cut, it boots long before the others.
+    Isolate(flagged.front());
+    fleet_.Crash(flagged.front(), CrashKind::kPowerOff);
+    fleet_.RunFor(absl::Seconds(10));
+    Settle();
+    for (Machine* const one : flagged) RemoveForceFlag(one);
+  }
+
+  // The flag counts again only after a start without it.
+  void RemoveForceFlag(Machine* machine) {
+    machine->member->settings().flags.force_new_cluster = false;
+    fleet_.Crash(machine, CrashKind::kKill);
+    Settle();
   }
 
   // Three of five are empty, and list only each other. The rest reaches only one of them.
@@ -411,8 +487,7 @@ class AutoAccidents {
     fleet_.ExpectRevision(revision + kBump);
     MayLosePower(survivor);
     fleet_.RunUntil(kFullStrengthMax, [survivor] { return survivor->member->ready(); });
-    flags.force_new_cluster = false;
-    Settle();
+    RemoveForceFlag(survivor);
   }
 
   // Repeats `change` on the leader until `done` holds there.

@@ -9,6 +9,7 @@
 #include "server/backup/restore.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "tests/sim/convergence.h"
 #include "tests/sim/member_flags.h"
 
 namespace etcdd::sim {
@@ -68,7 +69,7 @@ Machine Fleet::MakeMachine(int index, MemberSettings settings) {
                absl::StrCat(member->name(), " runs as ", base::LogId(member->id()), " of ",
                             base::LogId(member->server().identity().cluster_id)));
   };
-  world.on_damage = [this](SimMember* member, const repair::Damage& damage) {
+  world.on_damage = [this](SimMember* member, const server::Damage& damage) {
     trace_.Add(scheduler_.Now(), absl::StrCat(member->name(), " finds damage: ", damage.found));
   };
   world.on_repaired = [](SimMember* member, Repaired) { member->disk().ForgetDamage(true); };
@@ -202,6 +203,10 @@ void Fleet::CheckMember(SimMember* member) {
   if (member->ready()) {
     if (cluster_id_ == 0) cluster_id_ = cluster.cluster_id();
     if (cluster.cluster_id() != cluster_id_) Fail("two clusters serve; one on " + member->name());
+    // Founders that crash before they save the id choose another one while they serve.
+    if (member->server().is_learner() && !BootstrapIdOf(*member).known()) {
+      Fail(member->name() + " has joined without a bootstrap id");
+    }
     if (member->server().store().revision() < revision_min_)
       Fail(member->name() + " lacks the bump");
     if (is_restored_ && member->server().store().revision() < kRestoredRevision) {
@@ -228,7 +233,7 @@ void Fleet::CheckMember(SimMember* member) {
 void Fleet::Write() {
   const Machine& one = machine(static_cast<int>(random().Uniform(kMachines)));
   SimMember& member = *one.member;
-  if (!member.ready()) return;
+  if (!member.ready() || !one.has_clients) return;
   etcdserverpb::PutRequest put;
   put.set_key(absl::StrCat("k", ++writes_));
   if (one.is_apart) written_apart_.insert(put.key());

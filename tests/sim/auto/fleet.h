@@ -22,13 +22,14 @@ namespace etcdd::sim {
 
 struct Machine {
   std::unique_ptr<SimMember> member;
-  bool is_wanted = false;          // the operator wants it in the cluster
-  bool is_standby = false;         // it is wanted as a learner instead, and must never vote
-  bool is_started = false;         // the supervisor keeps its process running
-  bool is_weak = false;            // no quorum may count on its disk
-  bool is_stranger = false;        // it must never be added
-  bool may_stop = false;           // it has files with which it must refuse to run
-  bool is_apart = false;           // it serves another cluster, as the operator has chosen
+  bool is_wanted = false;    // the operator wants it in the cluster
+  bool is_standby = false;   // it is wanted as a learner instead, and must never vote
+  bool is_started = false;   // the supervisor keeps its process running
+  bool is_weak = false;      // no quorum may count on its disk
+  bool is_stranger = false;  // it must never be added
+  bool may_stop = false;     // it has files with which it must refuse to run
+  bool is_apart = false;     // it serves another cluster, as the operator has chosen
+  bool has_clients = true;
   bool has_wrong_archive = false;  // its --backup-url leads to an empty place
   uint64_t removed_id = 0;         // the operator has removed it, and not admitted it again
 };

@@ -7,7 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/member/status/overview.h"
+#include "server/datadir/failover_record.h"
+#include "server/health/member/overview.h"
 
 namespace etcdd::sim {
 namespace {
@@ -34,10 +35,11 @@ class SiteAccidents {
       Wait(OneIn(2) ? 2 : 20);
       (this->*kAll[random_.Uniform(std::size(kAll))])();
     }
-    if (OneIn(10)) LeaveRefusedFlag();
+    if (OneIn(3)) LeaveRefusedFlag();
     if (OneIn(2) && Settle()) FailOverAndBack();
     if (Settle()) CheckLeaderSettles();
     if (Settle()) fleet_.CheckWrites();
+    if (size_ > kSiteVoters + 1) ForceBothStandbys();
   }
 
  private:
@@ -179,7 +181,7 @@ class SiteAccidents {
     fleet_.Note("a refused failover leaves its flag");
     fleet_.Crash(&standby_, CrashKind::kKill);
     Flags(standby_).force_new_cluster = true;
-    fleet_.RunFor(absl::Seconds(330));
+    Settle();
     RestartCutOff();
     fleet_.Crash(&standby_, CrashKind::kKill);
     Flags(standby_).force_new_cluster = false;
@@ -217,7 +219,7 @@ class SiteAccidents {
     standby_.is_standby = false;
     standby_.is_wanted = true;
     Flags(standby_).force_new_cluster = true;
-    if (OneIn(2)) standby_.member->disk().LosePowerAfter(random_.Uniform(60));
+    if (OneIn(2)) standby_.member->disk().LosePowerAfter(random_.Uniform(120));
     Await("the failover", [this] { return standby_.member->ready(); });
     if (!standby_.member->disk().without_power()) standby_.member->disk().Repair();
     Wait(5);
@@ -237,6 +239,50 @@ class SiteAccidents {
     Flags(standby_).force_new_cluster = false;
     standby_.is_standby = true;
     standby_.is_wanted = false;
+  }
+
+  // In half of the runs, each has written its failover while the other was down, as
+  // `etcddutl failover` on one after the other does.
+  void ForceBothStandbys() {
+    if (!Calm()) return;
+    fleet_.Note("two standbys are forced");
+    for (int index = 0; index < size_; ++index) {
+      Machine& one = fleet_.machine(index);
+      fleet_.Crash(&one, CrashKind::kKill);
+      one.is_started = false;
+      one.is_apart = true;
+    }
+    const std::vector<Machine*> both = {&standby_, &fleet_.machine(kSiteVoters + 1)};
+    const bool writes_first = OneIn(2);
+    for (Machine* const one : both) {
+      Flags(*one).force_new_cluster = true;
+      if (!writes_first) continue;
+      // A voter that is cut off does not refuse connections, so the claim takes a second.
+      Machine& voter = fleet_.machine(0);
+      CutOff(voter);
+      if (!voter.member->alive()) voter.member->Start();
+      one->member->Start();
+      Await("a written failover", [one] {
+        const auto record =
+            server::ReadFailoverRecord(one->member->disk(), server::DataDir(kDataDir));
+        return record.ok() && record->has_value() &&
+               (*record)->stage == server::FailoverRecord::Stage::kWritten;
+      });
+      fleet_.Crash(one, CrashKind::kPowerOff);
+    }
+    Mend();
+    for (Machine* const one : both) {
+      one->member->Start();
+      if (OneIn(2)) Wait(7);
+    }
+    const auto leaders = [&both] {
+      return std::ranges::count_if(both, [](Machine* one) {
+        return one->member->running() && one->member->server().is_leader();
+      });
+    };
+    Await("a forced standby", [&] { return leaders() > 0; });
+    if (fleet_.RunUntil(absl::Seconds(15), [&] { return leaders() > 1; }))
+      fleet_.Fail("two forced standbys serve");
   }
 
   static uint64_t PriorityOf(SimMember* member) { return member->settings().flags.leader_priority; }

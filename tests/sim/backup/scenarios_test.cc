@@ -175,6 +175,32 @@ TEST_F(Backups, BasesFollowCompactedLogWhoeverLeads) {
   ExpectOneWholeTimeline();
 }
 
+TEST_F(Backups, EachLeaderKeepsTheRecordOfADamagedFileUntilItIsPutBack) {
+  StartWithSmallLogs(3);
+  const auto timeline = [this] {
+    return archive::ReadCatalog(*world_.bucket.Open()).value().timelines.at(0);
+  };
+  RunFor(absl::Seconds(5));
+  PutMany(Leader(), 5);
+  RunFor(absl::Seconds(20));
+  const std::string base = timeline().chains.at(0).base.Name();
+  const std::string bytes = world_.bucket.Objects().at(base);
+  world_.bucket.Set(base, bytes.substr(0, bytes.size() - 1));
+  RunFor(absl::Seconds(15));
+  for (int round = 0; round < 3; ++round) {
+    SimMember* const leader = Leader();
+    Crash(leader);
+    for (int step = 0; step < 100; ++step) {
+      ASSERT_EQ(timeline().faults.size(), 1u);
+      RunFor(absl::Milliseconds(50));
+    }
+    Restart(leader);
+  }
+  world_.bucket.Set(base, bytes);
+  ExpectOneWholeTimeline();
+  EXPECT_TRUE(timeline().faults.empty());
+}
+
 TEST_F(Backups, KillOfTheOnlyMemberBehindASnapshotMakesNoGap) {
   StartWithSmallLogs(1);
   for (int round = 0; round < 3; ++round) {

@@ -1,0 +1,184 @@
+// Members that slow puts, have a full disk, or exceed their own quota.
+
+#include <cstdint>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "tests/sim/diagnosis_checker.h"
+#include "tests/sim/scenario.h"
+
+namespace etcdd::sim {
+namespace {
+
+class SpaceScenario : public Scenario {
+ protected:
+  static constexpr uint64_t kValueBytes = 1000;
+
+  static void LongLogs(MemberSettings* settings) {
+    settings->log = {};
+    settings->flags.snapshot_count_entries = 10'000;
+  }
+  static void Slow(SimMember* member, uint64_t puts_per_second) {
+    member->disk().Limit(puts_per_second * kValueBytes, UINT64_MAX);
+  }
+  static void FillDisk(SimMember* member) { member->disk().Limit(UINT64_MAX, 0); }
+  static void ExpectCondition(SimMember* member, const std::string& name) {
+    EXPECT_THAT(ConditionsOfFaults(*member),
+                ::testing::Contains(absl::StrCat(name, " ", IdOf(member))));
+  }
+  Operation NextPut() {
+    return Client::Put("k", absl::StrCat(++sent_, std::string(kValueBytes, 'v')));
+  }
+  void SendPuts(SimMember* member, int count) {
+    for (; count > 0; --count) {
+      sim_->Send(member, NextPut(),
+                 [this](const Operation& put) { taken_ += put.result == Result::kOk ? 1 : 0; });
+    }
+  }
+  void ExpectRefusal(SimMember* member) {
+    EXPECT_THAT(sim_->Ask(member, NextPut()).error, ::testing::HasSubstr("space exceeded"));
+  }
+  bool HasAlarm() { return Leader()->server().alarms().Active(apply::kAlarmNoSpace); }
+
+  int sent_ = 0;
+  int taken_ = 0;
+};
+
+TEST_F(SpaceScenario, OtherRequestsPassThePutsThatALeaderSlows) {
+  for (const bool forwarded : {false, true}) {
+    Start(3, LongLogs);
+    SimMember* const through = forwarded ? Follower() : Leader();
+    Grant(through, 7, 5);
+    Put(through, "old", "v");
+    Slow(Leader(), 10);
+    RunFor(absl::Seconds(1));
+    taken_ = 0;
+    SendPuts(through, 50);
+    Compact(through, Delete(through, "old").revision);
+    Get(through, "k");
+    EXPECT_EQ(Renew(through, 7).result, Result::kOk);
+    EXPECT_LT(taken_, 10);
+    RunFor(absl::Seconds(3));
+    EXPECT_NEAR(taken_, 32, 6);
+    RunFor(absl::Seconds(3));
+    EXPECT_EQ(taken_, 50);
+    ExpectCondition(Leader(), "puts_slowed");
+    Finish();
+  }
+}
+
+TEST_F(SpaceScenario, ASlowedFollowerFallsBehindAndStillVotes) {
+  Start(3, LongLogs);
+  SimMember* const leader = Leader();
+  SimMember* const slow = Follower();
+  const uint64_t term = leader->server().raft_term();
+  const uint64_t before = slow->server().RaftStatus().last_index;
+  Slow(slow, 5);
+  RunFor(absl::Seconds(1));
+  for (int i = 0; i < 100; ++i) {
+    SendPuts(leader, 1);
+    RunFor(absl::Milliseconds(40));
+  }
+  RunFor(absl::Seconds(1));
+  EXPECT_EQ(taken_, 100);
+  EXPECT_NEAR(static_cast<double>(slow->server().RaftStatus().last_index - before), 30, 5);
+  EXPECT_EQ(slow->server().raft_term(), term);
+  Cut(leader, true);
+  EXPECT_TRUE(RunUntil(absl::Seconds(5), [&] { return slow->server().raft_term() > term; }));
+  Finish();
+}
+
+TEST_F(SpaceScenario, TheOthersGoOnWithoutOneFullMember) {
+  for (const bool leads : {false, true}) {
+    Start(3, LongLogs);
+    SimMember* const full = leads ? Leader() : Follower(0);
+    SimMember* const other = Follower(1);
+    FillDisk(full);
+    RunFor(absl::Milliseconds(200));
+    const int64_t revision = Put(other, "k", "v").revision;
+    RunFor(absl::Seconds(8));
+    ExpectRefusal(full);
+    ExpectCondition(full, "disk_full");
+    EXPECT_LT(full->server().store().revision(), revision);
+    EXPECT_FALSE(HasAlarm());
+    full->disk().Repair();
+    EXPECT_EQ(Get(full, "k").revision, revision);
+    Put(full, "k", "w");
+    Finish();
+  }
+}
+
+TEST_F(SpaceScenario, AFullFollowerRaisesNoAlarmInAQuietCluster) {
+  Start(3, LongLogs);
+  FillDisk(Follower(0));
+  for (int i = 0; i < 30; ++i) {
+    Follower(1)->disk().Stall(absl::Milliseconds(200));  // the put stays uncommitted for a tick
+    SendPuts(Leader(), 1);
+    RunFor(absl::Milliseconds(2500));
+  }
+  EXPECT_EQ(taken_, 30);
+  Finish();
+}
+
+TEST_F(SpaceScenario, AFullFollowersAlarmEndsWhenTheOtherVoterIsBack) {
+  Start(3, LongLogs);
+  SimMember* const other = Follower(1);
+  FillDisk(Follower(0));
+  Crash(other);
+  SendPuts(Leader(), 1);
+  RunFor(absl::Seconds(10));
+  EXPECT_TRUE(HasAlarm());
+  Restart(other);
+  RunFor(absl::Seconds(15));
+  EXPECT_FALSE(HasAlarm());
+  Put(other, "k", "v");
+  Finish();
+}
+
+TEST_F(SpaceScenario, AFullQuorumRaisesTheAlarmAndTakesDeletes) {
+  for (const bool with_leader : {false, true}) {
+    Start(3, LongLogs);
+    Put(Leader(), "old", "v");
+    FillDisk(Follower(0));
+    FillDisk(Follower(1));
+    if (with_leader) FillDisk(Leader());
+    RunFor(absl::Milliseconds(200));
+    SendPuts(Leader(), 3);
+    RunFor(absl::Seconds(10));
+    EXPECT_TRUE(HasAlarm());
+    const uint64_t entries = Leader()->server().committed_index();
+    for (SimMember* const each : sim_->cluster().Active()) ExpectRefusal(each);
+    RunFor(absl::Seconds(10));
+    EXPECT_EQ(Leader()->server().committed_index(), entries);
+    Compact(Leader(), Delete(Leader(), "old").revision);
+    for (SimMember* const each : sim_->cluster().Active()) each->disk().Repair();
+    RunFor(absl::Seconds(5));
+    Put(Follower(), "k", "v");
+    Finish();
+  }
+}
+
+TEST_F(SpaceScenario, AMemberAboveItsQuotaRaisesTheAlarmOnlyForNewPuts) {
+  for (const bool is_standby : {false, true}) {
+    Start(3, LongLogs);
+    RunFor(absl::Seconds(6));
+    SimMember* const small = is_standby ? Grow(/*is_learner=*/true) : Follower();
+    Crash(small);
+    small->settings().flags.quota_backend_bytes = 10 * kValueBytes;
+    small->settings().flags.standby = is_standby;
+    SendPuts(Leader(), 20);
+    RunFor(absl::Seconds(1));
+    Restart(small);
+    RunFor(absl::Seconds(10));
+    EXPECT_FALSE(HasAlarm());
+    Put(Leader(), "k", "v");
+    RunFor(absl::Seconds(1));
+    EXPECT_EQ(HasAlarm(), !is_standby);
+    Finish();
+  }
+}
+
+}  // namespace
+}  // namespace etcdd::sim

@@ -62,3 +62,7 @@ etcdd_binary(NAME image_bench SOURCES image_bench.cc
 # What the machine needs for a byte, see floor_bench.cc.
 etcdd_binary(NAME floor_bench SOURCES floor_bench.cc
              DEPENDS etcdd_tls etcdd_test_support benchmark::benchmark)
+
+etcdd_binary(NAME cleanup_bench
+  SOURCES cleanup_bench.cc
+  DEPENDS etcdd_base etcdd_rocks_backend RocksDB::rocksdb-shared)

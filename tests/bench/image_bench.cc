@@ -3,9 +3,9 @@
 //
 //   image_bench DIR [MIB [VALUE_BYTES]]     DIR: on the disk to measure, made and removed
 //
-// "send" reads the image of a RocksDB backend; "receive" takes it from a pipe and writes
-// INDEX.snap.db, checked and synced; both run at the same time. "install" loads that file into a
-// new backend and opens it. Values are random bytes, so compression saves nothing.
+// "send" reads the image of a RocksDB backend; "receive" takes it from a pipe and loads it into a
+// new backend; both run at the same time. "install" renames that backend and opens it. Values are
+// random bytes, so compression saves nothing.
 
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -24,6 +24,7 @@
 #include "server/base/random.h"
 #include "server/images/image_transfer.h"
 #include "server/images/install_image.h"
+#include "server/images/receive_image.h"
 #include "server/start/bootstrap.h"
 
 namespace etcdd::server {
@@ -116,9 +117,8 @@ void Send(const std::string& path, int pipe) {
   }
 }
 
-void Receive(base::FileSystem& fs, const std::string& dir, int pipe) {
-  snap::DbFiles files(fs, dir);
-  const auto sink = *ReceiveImage(files, kIndex);
+void Receive(const InstallOptions& options, int pipe) {
+  const auto sink = ReceiveImage(options, kIndex);
   std::string buffer(kPipeReadBytes, '\0');
   while (true) {
     const ssize_t got = read(pipe, buffer.data(), buffer.size());
@@ -129,22 +129,17 @@ void Receive(base::FileSystem& fs, const std::string& dir, int pipe) {
   Check(sink->Commit());
 }
 
-void Install(base::FileSystem& fs, const base::Clock& clock, const std::string& dir) {
-  InstallOptions options;
-  options.fs = &fs;
-  options.clock = &clock;
-  options.snap_dir = dir;
-  options.open_backend = [](const std::string& path) { return mvcc::OpenRocksBackend(path, {}); };
-  const auto backend = InstallImage(options, kIndex);
-  Check(backend.status());
-}
-
 void Run(const std::string& dir, uint64_t mib, size_t value_bytes) {
   const auto fs = base::NewPosixFileSystem();
   const auto clock = base::NewSystemClock();
   const std::string leader = base::JoinPath(dir, "leader");
   Check(fs->RemoveTree(dir));
   Check(fs->CreateDirs(dir));
+  InstallOptions options;
+  options.fs = fs.get();
+  options.clock = clock.get();
+  options.snap_dir = dir;
+  options.open_backend = [](const std::string& path) { return mvcc::OpenRocksBackend(path, {}); };
   std::printf("| step, %llu MiB of %zu-byte values | s | MiB/s | CPU s | peak RSS, MiB |\n",
               static_cast<unsigned long long>(mib), value_bytes);
   std::printf("|---|---|---|---|---|\n");
@@ -157,13 +152,13 @@ void Run(const std::string& dir, uint64_t mib, size_t value_bytes) {
                      }};
   const Step receive = {"receive", [&] {
                           close(ends[1]);
-                          Receive(*fs, dir, ends[0]);
+                          Receive(options, ends[0]);
                         }};
   RunTogether(*clock, mib, {send, receive}, [&] {
     close(ends[0]);
     close(ends[1]);
   });
-  RunTogether(*clock, mib, {{"install", [&] { Install(*fs, *clock, dir); }}});
+  RunTogether(*clock, mib, {{"install", [&] { Check(InstallImage(options, kIndex).status()); }}});
   Check(fs->RemoveTree(dir));
 }
 

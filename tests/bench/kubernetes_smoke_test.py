@@ -121,7 +121,8 @@ class KubernetesSmokeTest(unittest.TestCase):
         port = tls_cluster.member.free_port()
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         relay = self.enterContext(subprocess.Popen(
-            [sys.executable, _HERE / "limited_cluster.py", f"{port}:{listener.getsockname()[1]}"]))
+            [sys.executable, _HERE / "limited_cluster.py", "0.0005",
+             f"{port}:{listener.getsockname()[1]}"]))
         self.addCleanup(relay.kill)
         near, over = self.enterContext(socket.socket()), tls_cluster.member.deadline()
         while near.connect_ex(("127.0.0.1", port)) != 0:

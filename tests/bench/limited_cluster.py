@@ -16,6 +16,8 @@ from typing import Iterator
 import tls_cluster
 from tls_cluster import api, member
 
+import slow_device  # tls_cluster has put the harness on the path
+
 _CGROUPS = pathlib.Path("/sys/fs/cgroup")
 _DISK_BYTES = 24 << 30
 _WRITES_PER_SECOND = 3000
@@ -30,14 +32,17 @@ class Disk:
     """A new ext4 at `path`, which `stack` removes. Its limit holds for commands after `prefix`.
     With cgroup v1, the journal and the kernel's own writeback are counted but not limited."""
 
-    def __init__(self, stack: contextlib.ExitStack, path: pathlib.Path) -> None:
+    def __init__(self, stack: contextlib.ExitStack, path: pathlib.Path, delay_ms: float) -> None:
         self.path = path
         path.mkdir()
         image = path.with_suffix(".image")
         _output("truncate", "--size", _DISK_BYTES, image)
         _output("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
-        device = _output("losetup", "--find", "--show", "--direct-io=on", image)
-        stack.callback(_output, "losetup", "--detach", device)
+        if delay_ms:
+            device = stack.enter_context(slow_device.attached(image, slow_device.Speed(delay_ms)))
+        else:
+            device = _output("losetup", "--find", "--show", "--direct-io=on", image)
+            stack.callback(_output, "losetup", "--detach", device)
         _output("mount", device, path)
         stack.callback(_output, "umount", path)
         self._block = pathlib.Path("/sys/block", os.path.basename(device))
@@ -64,27 +69,34 @@ class Disk:
         return int((self._block / "stat").read_text().split()[6]) * 512
 
 
+def delay_peers(stack: contextlib.ExitStack, members: list, one_way_seconds: float) -> None:
+    """Puts a relay, which `stack` ends, between members that have not started yet."""
+    routes = []
+    for m in members:
+        advertised, m.peer_port = m.peer_port, member.free_port()
+        routes.append(f"{advertised}:{m.peer_port}")
+    # In this process, the relay would wait for the load generator's interpreter lock.
+    relay = stack.enter_context(
+        subprocess.Popen([sys.executable, __file__, str(one_way_seconds), *routes]))
+    stack.callback(relay.kill)
+
+
 @contextlib.contextmanager
-def started(server: tls_cluster.Server, size: int, folder: str) -> Iterator[dict]:
+def started(server: tls_cluster.Server, size: int, folder: str, delay_ms: float) -> Iterator[dict]:
     """Yields the running members, each with its Disk. The disks have no limit yet."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # or the mounts would stay
     with contextlib.ExitStack() as stack:
         top = pathlib.Path(stack.enter_context(
             tempfile.TemporaryDirectory(prefix="etcdd-bench-", dir=os.path.abspath(folder))))
-        disks = [Disk(stack, top / f"disk{i}") for i in range(size)]
+        disks = [Disk(stack, top / f"disk{i}", delay_ms) for i in range(size)]
         places = [{"program": server.program, "scratch_in": top, "prefix": disk.prefix,
                    "data_dir": f"{disk.path}/data"} for disk in disks]
         cluster = stack.enter_context(
             member.Cluster(size, "--quota-backend-bytes", str(16 << 30), places=places))
-        routes = []
         for m in cluster.members:
             m.args += [tls_cluster.fill(flag, shared=top, own=m.scratch) for flag in server.flags]
-            advertised, m.peer_port = m.peer_port, member.free_port()
-            routes.append(f"{advertised}:{m.peer_port}")
         if size > 1:
-            # In this process, the relay would wait for the load generator's interpreter lock.
-            relay = stack.enter_context(subprocess.Popen([sys.executable, __file__, *routes]))
-            stack.callback(relay.kill)
+            delay_peers(stack, cluster.members, _ONE_WAY_SECONDS)
         yield dict(zip(cluster.start().members, disks))
 
 
@@ -101,7 +113,8 @@ def leader(members: list) -> member.Member:
     raise TimeoutError("no member leads")
 
 
-async def _copy_late(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
+async def _copy_late(delay: float, source: asyncio.StreamReader,
+                     sink: asyncio.StreamWriter) -> None:
     def deliver(data: bytes) -> None:
         if not sink.is_closing():
             sink.write(data)
@@ -109,29 +122,30 @@ async def _copy_late(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -
     loop = asyncio.get_running_loop()
     with contextlib.suppress(OSError):
         while data := await source.read(1 << 18):
-            loop.call_later(_ONE_WAY_SECONDS, deliver, data)
+            loop.call_later(delay, deliver, data)
             await sink.drain()
-    loop.call_later(_ONE_WAY_SECONDS, sink.close)
+    loop.call_later(delay, sink.close)
 
 
-async def _relay(port: int, to: int) -> None:
+async def _relay(delay: float, port: int, to: int) -> None:
     async def serve(near_in: asyncio.StreamReader, near_out: asyncio.StreamWriter) -> None:
         try:
             far_in, far_out = await asyncio.open_connection("127.0.0.1", to)
         except OSError:
             near_out.close()
             return
-        await asyncio.gather(_copy_late(near_in, far_out), _copy_late(far_in, near_out))
+        await asyncio.gather(_copy_late(delay, near_in, far_out),
+                             _copy_late(delay, far_in, near_out))
 
     await (await asyncio.start_server(serve, "127.0.0.1", port)).serve_forever()
 
 
-async def _relay_all(routes: list) -> None:
-    await asyncio.gather(*(_relay(*map(int, route.split(":"))) for route in routes))
+async def _relay_all(delay: float, routes: list) -> None:
+    await asyncio.gather(*(_relay(delay, *map(int, route.split(":"))) for route in routes))
 
 
 if __name__ == "__main__":
     # epoll would round each delay up to a millisecond.
     with contextlib.suppress(KeyboardInterrupt):
         asyncio.SelectorEventLoop(selectors.SelectSelector()).run_until_complete(
-            _relay_all(sys.argv[1:]))
+            _relay_all(float(sys.argv[1]), sys.argv[2:]))

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Puts on disks with a limit, one for each member, with a round trip of 1 ms between members.
 
-    limited_disk.py etcd=PATH etcdd=PATH [--rows steady-25,full-25] [--members 3]
+    limited_disk.py etcd=PATH etcdd=PATH [--rows steady-25,full-25] [--members 3] [--delay-ms 2]
 
 Rows; each disk also has a limit of 3,000 writes a second:
   steady-25, steady-40, steady-125   a fixed rate of large puts, at so many MiB/s
@@ -13,11 +13,19 @@ Rows; each disk also has a limit of 3,000 writes a second:
   backup           base backups and restore tests of 50 MiB, one after the other. The archive is
                    on another disk. A server without --backup-url runs without a backup
   day              a small cluster: ten small puts a second
+  fill-50-2k, fill-80-2k, fill-95-2k, fill-50-32k, fill-80-32k, fill-95-32k
+                   random values of 2 or 32 KB take so many percent of --quota-mib. One client
+                   overwrites random keys in transactions of 128 KB, and compacts after each 3 %
+                   of the quota. It first writes the data 1.5 times over, so that the garbage
+                   levels off, and then twice for the figures. The latency is that of a
+                   transaction. etcd gets the same load and a quota that does not limit it
 
-Half of each value compresses. Latency counts from when a put was due. The servers run by turns on
-new disks, and the table has the medians of the rounds; each round goes to stderr. Bytes, CPU and
-memory are those of the member that used the most. Bytes include the file system's journal, but not
-what a server still holds in memory at the end. Needs root (limited_cluster.py).
+In the other rows, half of each value compresses. Latency counts from when a put was due.
+
+The servers run by turns on new disks, and the table has the medians of the rounds; each round goes
+to stderr. Bytes, CPU and memory are those of the member that used the most. Bytes include the file
+system's journal, but not what a server still holds in memory at the end. Needs root
+(limited_cluster.py).
 """
 
 import argparse
@@ -30,7 +38,7 @@ import subprocess
 import sys
 import threading
 import time
-from typing import Callable, Iterable, NamedTuple
+from typing import Callable, Iterable, NamedTuple, Sequence
 
 import grpc
 
@@ -46,6 +54,7 @@ class Row(NamedTuple):
     seconds: float
     members: int = 1
     stored_mib: int = 0
+    quota_percent: int = 0
 
 
 _ROWS = {"steady-25": Row(25, 200, 10000, 45),
@@ -57,7 +66,9 @@ _ROWS = {"steady-25": Row(25, 200, 10000, 45),
          "cluster": Row(25, 200, 10000, 45, members=3),
          "snapshot": Row(25, 100, 2000, 10, members=3, stored_mib=100),
          "backup": Row(25, 100, 2000, 35, members=3, stored_mib=50),
-         "day": Row(125, 10, 600, 20, members=3)}
+         "day": Row(125, 10, 600, 20, members=3),
+         **{f"fill-{percent}-{kb}k": Row(125, 0, kb * 1000, 0, quota_percent=percent)
+            for kb in (2, 32) for percent in (50, 80, 95)}}
 # With the digits after the point.
 _COLUMNS = {"puts/s": 0, "p50 ms": 1, "p99 ms": 1, "longest ms": 0, "disk bytes a byte": 2,
             "disk GB a day": 1, "% of a core": 1, "resident MiB": 0, "snapshot s": 1,
@@ -66,6 +77,12 @@ _OBJECT_BYTES = 2048
 _COMPACTIONS = 20
 _COMPACTIONS_SECONDS_MAX = 3600
 _SETTLE_SECONDS_MAX = 120
+# Of the fill rows. A record adds its key and revision to the value.
+_RECORD_OVERHEAD_BYTES = 50
+_TXN_BYTES = 128_000
+_HISTORY_SHARE = 0.03
+_WARM_UP_PASSES = 1.5
+_MEASURED_PASSES = 2
 
 
 def _put(key: bytes, size: int):
@@ -146,6 +163,58 @@ def _counters(of: member.Member, disk: limited_cluster.Disk) -> tuple:
     return disk.written_bytes(), cpu_s, of.log_text().count('"proved that')
 
 
+def _used_since(before: list, disks: dict) -> Iterable:
+    """The largest growth of each counter."""
+    return map(max, zip(*([new - old for new, old in zip(_counters(*each), earlier)]
+                          for each, earlier in zip(disks.items(), before))))
+
+
+def _latency_and_memory(latencies: list, disks: dict) -> dict:
+    return {"p50 ms": statistics.median(latencies),
+            "p99 ms": latencies[len(latencies) * 99 // 100], "longest ms": latencies[-1],
+            "resident MiB": max(tls_cluster.usage(m.process.pid).resident_bytes
+                                for m in disks) / 2**20}
+
+
+def _write_and_compact(client: api.Client, numbers: Sequence[int], size: int) -> list:
+    """Writes random values. Returns the latencies of the transactions in ms."""
+    latencies, step = [], _TXN_BYTES // size
+    for first in range(0, len(numbers), step):
+        txn = api.TxnRequest()
+        for number in numbers[first:first + step]:
+            put = txn.success.add().request_put
+            put.key, put.value = b"object/%08d" % number, random.randbytes(size)
+        began = time.monotonic()
+        revision = client.Txn(txn, timeout=client.timeout_seconds).header.revision
+        latencies.append((time.monotonic() - began) * 1000)
+    client.compact(revision)
+    return latencies
+
+
+def _measure_fill(row: Row, quota_bytes: int, disks: dict) -> dict:
+    capacity = quota_bytes // (row.value_bytes + _RECORD_OVERHEAD_BYTES)
+    keys, changed = range(capacity * row.quota_percent // 100), int(capacity * _HISTORY_SHARE)
+    choice, latencies = random.Random(1), []
+    leader = limited_cluster.leader(list(disks))
+    with api.Client(leader.endpoint, member.PATIENCE_SECONDS) as client:
+        _write_and_compact(client, keys, row.value_bytes)
+        for disk in disks.values():
+            disk.limit(row.mib_per_second)
+        for _ in range(round(_WARM_UP_PASSES * len(keys) / changed)):
+            _write_and_compact(client, choice.sample(keys, changed), row.value_bytes)
+        _settle(disks.values())
+        before, began = [_counters(*each) for each in disks.items()], time.monotonic()
+        compactions = round(_MEASURED_PASSES * len(keys) / changed)
+        for _ in range(compactions):
+            latencies += _write_and_compact(client, choice.sample(keys, changed), row.value_bytes)
+    seconds, puts = time.monotonic() - began, compactions * changed
+    _settle(disks.values())  # a server whose cleanup lags has not yet written its bytes
+    written, cpu_s, _ = _used_since(before, disks)
+    return {"puts/s": puts / seconds, **_latency_and_memory(sorted(latencies), disks),
+            "disk bytes a byte": written / (puts * row.value_bytes),
+            "% of a core": cpu_s / (time.monotonic() - began) * 100}
+
+
 def _measure(name: str, row: Row, disks: dict) -> dict:
     leader = limited_cluster.leader(list(disks))
     objects = (row.stored_mib << 20) // _OBJECT_BYTES
@@ -179,16 +248,11 @@ def _measure(name: str, row: Row, disks: dict) -> dict:
             compactions.result()
             _settle(disks.values())
     whole_seconds = time.monotonic() - began
-    written, cpu_s, tests = map(max, zip(*(
-        [new - old for new, old in zip(_counters(*each), earlier)]
-        for each, earlier in zip(disks.items(), before))))
-    return {"puts/s": len(latencies) / seconds, "p50 ms": statistics.median(latencies),
-            "p99 ms": latencies[len(latencies) * 99 // 100], "longest ms": latencies[-1],
+    written, cpu_s, tests = _used_since(before, disks)
+    return {"puts/s": len(latencies) / seconds, **_latency_and_memory(latencies, disks),
             "disk bytes a byte": written / sent,
             **({"disk GB a day": written / seconds * 86400 / 1e9} if name == "day" else {}),
             "% of a core": cpu_s / whole_seconds * 100,
-            "resident MiB": max(tls_cluster.usage(m.process.pid).resident_bytes
-                                for m in disks) / 2**20,
             **({"snapshot s": rejoin.result()} if rejoin else {}),
             **({"restore tests": tests} if name == "backup" else {})}
 
@@ -199,14 +263,23 @@ def _line(name: str, server: tls_cluster.Server, figures: dict) -> str:
     return f"| {name} | {server.name} | {' | '.join(cells)} |"
 
 
+def _has_flag(server: tls_cluster.Server, flag: bytes) -> bool:
+    return flag in subprocess.check_output([server.program, "--help"], stderr=subprocess.STDOUT)
+
+
 def _run(name: str, server: tls_cluster.Server, options: argparse.Namespace) -> dict:
     row = _ROWS[name]._replace(seconds=options.seconds or _ROWS[name].seconds)
-    if name == "backup" and b"--backup-url" in subprocess.check_output(
-            [server.program, "--help"], stderr=subprocess.STDOUT):
+    if name == "backup" and _has_flag(server, b"--backup-url"):
         server = server._replace(flags=["--backup-url=file://{shared}/backup",
                                         "--backup-base-interval=5s", *server.flags])
-    with limited_cluster.started(server, max(options.members, row.members), options.dir) as disks:
-        figures = _measure(name, row, disks)
+    quota_bytes = options.quota_mib << 20
+    # Only etcdd has this flag. etcd needs more space for the same data.
+    if row.quota_percent and _has_flag(server, b"--auto-disarm-nospace"):
+        server = server._replace(flags=[f"--quota-backend-bytes={quota_bytes}", *server.flags])
+    with limited_cluster.started(server, max(options.members, row.members), options.dir,
+                                 options.delay_ms) as disks:
+        figures = (_measure_fill(row, quota_bytes, disks) if row.quota_percent
+                   else _measure(name, row, disks))
     print("round:", _line(name, server, figures), file=sys.stderr)
     return figures
 
@@ -219,7 +292,14 @@ def main() -> None:
                         help="at least so many in each row [%(default)s]")
     parser.add_argument("--seconds", type=tls_cluster.seconds, help="of a round [10 to 60, by row]")
     parser.add_argument("--rounds", type=int, default=3, help="[%(default)s]")
+    parser.add_argument("--delay-ms", type=float, default=0,
+                        help="each disk answers a write so much later; needs FUSE [%(default)s]")
+    parser.add_argument("--quota-mib", type=int, default=128, help="of the fill rows [%(default)s]")
     options = parser.parse_args()
+    if not 0 <= options.delay_ms <= 1000:
+        parser.error("--delay-ms must be from 0 to 1000")
+    if not 16 <= options.quota_mib <= 4096:
+        parser.error("--quota-mib must be from 16 to 4096")
     if options.rounds < 1:
         parser.error("--rounds must be 1 or more")
     if os.geteuid() != 0:

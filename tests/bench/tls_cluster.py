@@ -174,9 +174,12 @@ class TlsCluster:
         self._cluster.stop()
         self._scratch.cleanup()
 
-    def status(self, of: member.Member):
+    def client(self, endpoint: str) -> api.Client:
         ca, certificate, key = (pathlib.Path(path).read_bytes() for path in self._client_files)
-        with _Client(of.endpoint, grpc.ssl_channel_credentials(ca, key, certificate)) as client:
+        return _Client(endpoint, grpc.ssl_channel_credentials(ca, key, certificate))
+
+    def status(self, of: member.Member):
+        with self.client(of.endpoint) as client:
             return client.status()
 
     def metrics(self, of: member.Member) -> str:

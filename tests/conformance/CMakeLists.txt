@@ -20,5 +20,10 @@ conformance_script(members_differential_test members_differential.py 300 --seeds
 conformance_script(error_vectors_test error_vectors.py 300)
 conformance_script(hash_vectors_test hash_vectors.py 600)
 conformance_script(client_library_test client_library.py 120)
+conformance_script(standby_differential_test differential.py 300 --standby --seeds 2)
+conformance_script(standby_auth_differential_test auth_differential.py 300 --standby --seeds 3)
+conformance_script(standby_client_library_test client_library.py 120 --standby)
 set_property(TEST differential_test auth_differential_test members_differential_test
+                  standby_differential_test standby_auth_differential_test
+                  standby_client_library_test
              APPEND PROPERTY LABELS long)

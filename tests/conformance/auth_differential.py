@@ -417,6 +417,7 @@ def run_seeds(seeds, pair, requests, trace, seconds):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--etcdd", required=True, help="path of the etcdd binary")
+    members.add_standby_option(parser)
     parser.add_argument("--seeds", type=int, default=50)
     parser.add_argument("--seconds", type=int, default=3600, help="begin no seed after that time")
     parser.add_argument("--requests", type=int, default=300)
@@ -427,7 +428,7 @@ def main():
     seeds = [arguments.seed] if arguments.seed is not None else range(1, arguments.seeds + 1)
     flags = ["--bcrypt-cost=4"]
     with members.Server("etcd", reference_path, flags).start() as reference, \
-            members.Server("etcdd", arguments.etcdd, flags).start() as ours:
+            arguments.kind("etcdd", arguments.etcdd, flags).start() as ours:
         return run_seeds(seeds, [reference, ours], arguments.requests, arguments.trace,
                          arguments.seconds)
 

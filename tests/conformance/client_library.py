@@ -26,7 +26,7 @@ _SECONDS_MAX = 15
 class ClientLibraryTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.member = members.Server("etcdd", BINARY)
+        cls.member = KIND("etcdd", BINARY)
         cls.member.start()
         cls.client = etcd3.client(port=cls.member.port, host="127.0.0.1", timeout=_SECONDS_MAX)
 
@@ -154,9 +154,9 @@ class ClientLibraryTest(unittest.TestCase):
     def test_maintenance(self):
         status = self.client.status()
         self.assertEqual(status.version, "3.7.1")
-        self.assertEqual(status.leader.id, list(self.client.members)[0].id)
+        self.assertEqual(status.leader.name, "default")
         self.assertGreater(status.db_size, 0)
-        self.assertEqual(len(list(self.client.members)), 1)
+        self.assertEqual(len(list(self.client.members)), 2 if self.member.is_standby else 1)
         self.client.defragment()
         self.assertEqual(list(self.client.list_alarms()), [])
         self.assertGreater(self.client.hash(), 0)
@@ -165,5 +165,7 @@ class ClientLibraryTest(unittest.TestCase):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--etcdd", required=True, help="path of the etcdd binary")
-    BINARY = parser.parse_args().etcdd
+    members.add_standby_option(parser)
+    arguments = parser.parse_args()
+    BINARY, KIND = arguments.etcdd, arguments.kind
     unittest.main(argv=[sys.argv[0]], verbosity=2)

@@ -140,7 +140,7 @@ class Run:
         ours.kill()
         reference.terminate()
         with ThreadPoolExecutor(2) as pool:
-            list(pool.map(members.Server.start, self._members))
+            list(pool.map(lambda server: server.start(), self._members))
         one, other = [member.started_at for member in self._members]
         self._ttl_slack_seconds = 1 + math.ceil(abs(one - other))
         self._hashes = CompactionHashes()
@@ -155,7 +155,7 @@ class Run:
         self._hashes.learn(action.request, answers[0], store.compacted)
         self._generator.learn(action, answers[0])
         context = masks.Context(store.revision, store.compacted, self._hashes.stored,
-                                self._ttl_slack_seconds)
+                                self._ttl_slack_seconds, self._members[1].is_standby)
         difference = masks.difference(action.request, *answers, context)
         if difference:
             raise Mismatch(difference)
@@ -175,11 +175,11 @@ class Run:
             stream.sync(self._generator.store.revision)
 
 
-def start_pair(reference_path, etcdd_path):
+def start_pair(reference_path, etcdd_path, kind):
     """Both members, started side by side. The caller stops them."""
-    pair = [members.Server("etcd", reference_path), members.Server("etcdd", etcdd_path)]
+    pair = [members.Server("etcd", reference_path), kind("etcdd", etcdd_path)]
     with ThreadPoolExecutor(2) as pool:
-        return list(pool.map(members.Server.start, pair))
+        return list(pool.map(lambda server: server.start(), pair))
 
 
 def run_seed(pair, seed, requests, trace):
@@ -204,6 +204,7 @@ def run_seed(pair, seed, requests, trace):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--etcdd", required=True, help="path of the etcdd binary")
+    members.add_standby_option(parser)
     parser.add_argument("--seeds", type=int, default=20)
     parser.add_argument("--requests", type=int, default=500)
     parser.add_argument("--seed", type=int, help="only this seed")
@@ -217,11 +218,11 @@ def main():
     failed = []
     # The next pair starts while the present one works.
     with ThreadPoolExecutor(1) as starter:
-        coming = starter.submit(start_pair, reference_path, arguments.etcdd)
+        coming = starter.submit(start_pair, reference_path, arguments.etcdd, arguments.kind)
         for i, seed in enumerate(seeds):
             pair = coming.result()
             if i + 1 < len(seeds):
-                coming = starter.submit(start_pair, reference_path, arguments.etcdd)
+                coming = starter.submit(start_pair, reference_path, arguments.etcdd, arguments.kind)
             start = time.monotonic()
             try:
                 if not run_seed(pair, seed, requests, arguments.trace):

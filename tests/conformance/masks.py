@@ -24,7 +24,8 @@ _TXN_PATH_ERRORS = {
 class Context:
     """What masks may know of the store at the time of the request."""
 
-    def __init__(self, revision, compacted, compaction_hash=None, ttl_slack_seconds=1):
+    def __init__(self, revision, compacted, compaction_hash=None, ttl_slack_seconds=1,
+                 on_standby=False):
         """`compaction_hash` is the HashKVResponse that the compaction to `compacted` must have
         stored, None where none is sure to be; `ttl_slack_seconds` is 1 plus what lies between the
         starts of the two servers, since a restart begins every lease anew (LEASE-020)."""
@@ -32,6 +33,7 @@ class Context:
         self.compacted = compacted
         self.compaction_hash = compaction_hash
         self.ttl_slack_seconds = ttl_slack_seconds
+        self.on_standby = on_standby
 
 
 def _become(answer, code, text, reply=None):
@@ -226,6 +228,20 @@ def _status(request, old, new, context):
     old.reply.downgradeInfo.SetInParent()
 
 
+def _standby(request, old, new, context):
+    if not context.on_standby:
+        return
+    if isinstance(request, wire.rpc.MoveLeaderRequest):
+        _become(old, "FailedPrecondition", "etcdserver: not leader")
+    if isinstance(old.reply, wire.rpc.StatusResponse):
+        old.reply.isLearner = True
+    if isinstance(old.reply, wire.rpc.MemberListResponse) and new.ok:
+        voter, = old.reply.members
+        old.reply.members.add(ID=1, name="standby", isLearner=True, peerURLs=voter.peerURLs,
+                              clientURLs=voter.clientURLs)
+        new.reply.members.sort(key=lambda member: member.isLearner)
+
+
 def _members(request, old, new, context):
     for answer in (old, new):
         for member in getattr(answer.reply, "members", []):
@@ -256,6 +272,7 @@ MASKS = [
     ("MAINT-028, MAINT-029", "hash_revision; the compact revision can be hashed", _hash_kv),
     ("MAINT-025", "the layout-specific hash", _hash),
     ("MAINT-020, MAINT-021", "sizes, indexes, new fields, spacing and order of texts", _status),
+    ("CLUS-031", "a standby is listed as a learner, and does not lead", _standby),
     ("CLUS-001", "ids and ports of members", _members),
     ("ERR-011", "the decoder's own words about bytes that are no protobuf", _decoder_text),
 ]

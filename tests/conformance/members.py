@@ -39,6 +39,8 @@ class Server(member.Member):
     """One of the two, with a client while it runs. Its data are gone when the test ends, whatever
     happened."""
 
+    is_standby = False
+
     def __init__(self, name, binary, flags=()):
         """`name`: etcd or etcdd."""
         if name == "etcd":
@@ -60,3 +62,40 @@ class Server(member.Member):
 
     def log_tail(self, lines=15):
         return "\n".join(line[:400] for line in self.log_text().splitlines()[-lines:])
+
+
+class Standby(Server):
+    """An etcdd whose client talks to a standby. Its only voter starts and ends with it."""
+
+    is_standby = True
+
+    def __init__(self, name, binary, flags=()):
+        flags = [*flags, "--initial-cluster-state=auto", "--initial-cluster-token=conformance"]
+        self._voter = Server(name, binary, flags)
+        super().__init__(name, binary, [*flags, "--standby", "--name=standby"])
+        listed = []
+        for its_name, server in ("default", self._voter), ("standby", self):
+            url = f"http://localhost:{server.peer_port}"
+            listed.append(f"{its_name}={url}")
+            server.args += ["--initial-advertise-peer-urls", url,
+                            "--initial-cluster", ",".join(listed)]
+
+    def start(self, **popen):
+        self._voter.start(**popen)
+        super().start(**popen)
+        self.started_at = self._voter.started_at  # The leader counts the time of leases.
+        return self
+
+    def kill(self):
+        super().kill()
+        self._voter.kill()
+
+    def stop(self):
+        super().stop()
+        self._voter.stop()
+
+
+def add_standby_option(parser):
+    """The parsed arguments get `kind`: the class of the etcdd under test."""
+    parser.add_argument("--standby", dest="kind", action="store_const", const=Standby,
+                        default=Server, help="send etcdd's requests through a standby")

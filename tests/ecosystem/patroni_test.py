@@ -115,6 +115,23 @@ class PatroniTest(ProcessesTest):
         self.switch(two, one)
         self.no_errors(cluster)
 
+    def test_ten_voter_restarts_beside_a_standby(self):
+        """Patroni takes any URL from the member list, and keeps it for as long as it answers."""
+        cluster = self.cluster(4, "--initial-cluster-state=auto")
+        *voters, standby = cluster.members
+        standby.args.append("--standby")
+        cluster.start()
+        one, two = self.nodes({"hosts": [m.endpoint for m in voters]})
+        for restart in range(10):
+            voter = voters[restart % len(voters)]
+            voter.terminate()
+            cycles = one.cycles_as_leader()
+            self.until_true("a cycle without that voter", lambda: one.cycles_as_leader() > cycles)
+            voter.start()
+        self.assertNotIn("demot", one.log().lower())
+        self.assertEqual((one.role(), two.role(), two.cycles_as_leader()), ("master", "replica", 0))
+        self.in_step()
+
     def test_tls_with_client_certificates(self):
         scratch = tempfile.mkdtemp(prefix="etcdd-e2e-")
         self.addCleanup(shutil.rmtree, scratch)

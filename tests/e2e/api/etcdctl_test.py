@@ -293,7 +293,7 @@ class EtcdctlTest(MemberTest):
         status = json.loads(self.ctl.run("endpoint", "status", "-w", "json").out)[0]["Status"]
         self.assertEqual(status["leader"], status["header"]["member_id"])
         self.assertGreater(status["dbSize"], 0)
-        self.assertGreaterEqual(status["dbSize"], status["dbSizeInUse"])
+        self.assertEqual(status["dbSize"], status["dbSizeInUse"])
 
     def test_alarm_list_has_a_header(self):
         """As in 3.7; in 3.4 the reply has none, and -w fields crashes there."""

@@ -129,6 +129,7 @@ class HttpTest(MemberTest):
         client = self.client(m)
         self.assert_code(grpc.StatusCode.RESOURCE_EXHAUSTED, "database space exceeded",
                          client.put, b"small", b"v")
+        self.assertGreater(metric(fetch(m.port, "/metrics")[2], "etcdd_db_disk_bytes"), 4 << 20)
         revision = client.delete(b"big", range_end=b"bih").header.revision
         client.compact(revision)
         # The space comes back in the background, soon after the compaction.

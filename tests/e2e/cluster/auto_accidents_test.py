@@ -18,6 +18,7 @@ from http_pages import metric
 BUMP = 1_000_000
 FORCE = ["--force-new-cluster", f"--force-new-cluster-bump-amount={BUMP}"]
 LEFTOVER = "holds a cluster of one"
+OTHER_URL = "http://127.0.0.1:1"
 NEWER = "the archive holds newer writes"
 
 
@@ -46,7 +47,8 @@ class LeftoverTest(AccidentCase):
         *others, m = members = self.found(self.planned(3))
         wipe(m)
         m.args += ["--initial-cluster-state=new", f"--initial-cluster={m.name}={m.peer_url}"]
-        m.start().terminate()
+        self.ask(m.start(), lambda client: client.put(b"own", b"write"))
+        m.terminate()
         m.args.pop()
         self.await_condition(m.start(), "other_cluster")
         m.args.pop()
@@ -61,6 +63,32 @@ class LeftoverTest(AccidentCase):
         self.assertEqual(digest(m.data_dir), files)
         os.rename(m.data_dir, m.data_dir + ".leftover")
         self.assert_whole(members)
+
+    def run_alone(self, m, url, writes):
+        usual = m.args
+        m.args = [*usual, "--initial-cluster-state=new", f"--initial-cluster={m.name}={url}",
+                  f"--initial-advertise-peer-urls={url}"]
+        self.await_ready(m.launch())
+        self.ask(m, lambda client: client.put(b"own", b"write") if writes else client.alarm())
+        m.terminate()
+        m.args = usual
+
+    def test_a_first_start_without_writes_is_harmless(self):
+        members = self.planned(3)
+        for m, url in zip(members, (members[0].peer_url, OTHER_URL, OTHER_URL)):
+            self.run_alone(m, url, writes=False)
+        self.assert_whole(self.found(members))
+        self.assertTrue(os.listdir(f"{m.data_dir}/member.unused.1/wal"))
+        self.is_silent(members)
+
+    def test_machines_that_each_have_data_wait(self):
+        first, second, moved = members = self.planned(3)
+        for m, url in zip(members, (first.peer_url, second.peer_url, OTHER_URL)):
+            self.run_alone(m, url, writes=True)
+        self.assert_waits(moved.launch(), LEFTOVER)
+        wipe(moved)
+        self.await_ready(first.launch())
+        self.assert_waits(second.launch(), LEFTOVER)
 
     def test_data_in_a_subdirectory_rules_out_founding(self):
         first, m = members = self.planned(2)

@@ -8,6 +8,7 @@ import unittest
 
 import certificates
 import logins
+import released
 from auto_case import AUTO, SECRET, TOKEN, AutoCase, give_secret, kill, launch, side_by_side, wipe
 from member import free_port
 from relay import RecordingRelay
@@ -61,6 +62,23 @@ class AdmissionTest(AutoCase):
             m.args += ["--initial-cluster-token", TOKEN]
         launch(members[2], new)
         self.assert_whole([*members, new])
+
+    def test_a_shared_secret_does_not_make_up_for_the_default_token(self):
+        first, = self.planned(1, "--initial-cluster-token=etcd-cluster")
+        new, = self.newcomers(1)
+        give_secret(first, new)
+        self.found([first])
+        new.args.append(f"--initial-cluster={new.name}={new.peer_url},other={first.peer_url}")
+        self.assert_kept_out(new, "does not name its members", first)
+        new.args.pop()
+        self.assert_whole([first, new.launch()])
+        said = new.messages()
+        self.assertLess(said.index("saved the bootstrap ID"), said.index("starting local member"))
+
+    def test_members_of_1_1_0_and_of_this_release_found_a_cluster_together(self):
+        old = {"program": released.program("af3e69cc")}
+        for places in [old, {}], [{}, old]:  # the first one is the founder
+            self.assert_whole(self.found(self.planned(2, places=places)))
 
     def test_doctor_says_why_an_unreachable_member_waits(self):
         members = self.found(self.planned(3))

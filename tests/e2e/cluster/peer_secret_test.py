@@ -17,6 +17,8 @@ import grpc
 import api
 import certificates
 import logins
+import member
+import released
 from auto_case import AutoCase, file_of, kill, launch
 from doctor_case import utl
 
@@ -172,6 +174,18 @@ class ClusterTest(SecretCase):
         give(stranger, OLD)
         self.assert_waits(stranger.launch(), NO_SECRET)
 
+    def test_upgrade_from_1_1_0_with_a_ruler_as_the_first_line(self):
+        ruler = "-" * 40
+        old = {"program": released.program("af3e69cc")}
+        members = self.planned(3, scheme="https", places=[old] * 3)
+        for m in members:
+            give(m, ruler, OLD)
+        self.found(members)
+        stranger = caller_with(ruler, members[0])
+        self.assertEqual([status(m, stranger) for m in members], [200] * 3)
+        self.restart_each(members, lambda m: setattr(m, "program", member.etcdd_binary()))
+        self.assertEqual([status(m, stranger) for m in members], [None] * 3)
+
     def test_move_from_plain_peers(self):
         members = self.found(self.planned(3))
 
@@ -267,6 +281,27 @@ class MemberTest(SecretCase):
             with self.with_file(content).launch() as m:
                 line = m.wait_for_log("loaded peer TLS secrets")
                 self.assertEqual(line["fingerprints"], expected, content)
+
+    def loaded(self, *lines):
+        """The fingerprints of a file's secrets, and what the warnings say of its lines."""
+        with self.with_file("\n".join(lines).encode()).launch() as m:
+            return (m.wait_for_log("loaded peer TLS secrets")["fingerprints"],
+                    re.findall(r"line (\d+) is a (ruler|weak)", m.log_text()))
+
+    def test_rulers_beside_a_secret_are_ignored(self):
+        self.assertEqual(
+            self.loaded("-" * 40, OLD, "+-=" * 20, "---", "* " * 20, "\u2500" * 40, NEW),
+            ([fingerprint(OLD), fingerprint(NEW)], [("1", "ruler"), ("3", "ruler")]))
+
+    def test_weak_secrets_count_and_get_a_warning(self):
+        for pair in (("-" * 40, "=" * 40), ("x" * 32, "changeme" * 4),
+                     ("0123456789abcdefghijklmnopqrstuv", "Peer_secret_of_the_SHOP_cluster_2026")):
+            self.assertEqual(self.loaded(*pair),
+                             (list(map(fingerprint, pair)), [("1", "weak"), ("2", "weak")]))
+
+    def test_random_punctuation_is_a_secret(self):
+        pair = "!)@~%^&(+|?'`;]$*<}=,:[/>.{_-&!^", OLD
+        self.assertEqual(self.loaded(*pair), (list(map(fingerprint, pair)), []))
 
     def test_refusals(self):
         good = OLD.encode()

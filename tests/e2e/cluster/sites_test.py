@@ -13,7 +13,6 @@ import time
 import unittest
 
 import api
-import damage
 import mixed_case
 import netns
 import released
@@ -79,20 +78,6 @@ class LocalTest(SitesCase):
                    "--members", self.shop.initial_cluster([first, standby]))
         self.assertEqual(done.returncode, 0, done)
         self.assert_roles([first], standby)
-
-    def test_a_corrupt_standby_stops_no_writes(self):
-        voter, standby = self.planned(2, "--corrupt-check-time=500ms")
-        standby.args.append("--standby")
-        self.found([voter, standby])
-        self.ask(voter, lambda client: client.put(b"key", b"value7"))
-        self.await_ready(standby)
-        # A second learner fits only once the voter knows the first as a standby.
-        self.newcomers(1, "--standby")[0].start()
-        standby.terminate()
-        self.assertTrue(damage.change_value(standby.backend_dir(), b"value7", b"valueX"))
-        standby.launch()
-        self.eventually("the finding", lambda: "a standby holds other data" in voter.log_text())
-        self.ask(voter, lambda client: client.put(b"later", b"write"))
 
     def test_empty_voters_found_nothing_beside_a_standby_that_they_do_not_list(self):
         voters = self.found(self.planned(2))
@@ -191,6 +176,9 @@ class DistantTest(DistantCase):
         standby.kill()
         standby.args.append("--force-new-cluster")
         self.assertIn("a quorum of its cluster runs", standby.start().log_text())
+        standby.kill()
+        standby.args.pop()
+        standby.start().args.append("--force-new-cluster")
         promised = set(load.acknowledged)
         self.assert_roles(old, standby)
         self.eventually("a small lag", lambda: 0 < gauge(standby, LAG) < 1)

@@ -85,14 +85,29 @@ class BrowserTest(ConsoleCase):
         page.sees("All is well")
         self.assertEqual([e for e in page.errors() if "net::ERR_" not in e], [])
 
+    def test_the_overview_shows_the_answers_of_doctor_and_a_standby(self):
+        auto = "--initial-cluster-state=auto"
+        self.open(flags=(*FLAGS, auto, "--leader-priority=37"))
+        standby = self.members.joiner()
+        standby.args += [auto, "--standby"]
+        standby.start()
+        page = self.browser
+        page.until("the answers", lambda: page.texts(".answers .badge") == ["yes", "yes", "no"])
+        page.sees("there is no restore", "3 of 3 voters", "all 4 members", "no member uploads")
+        page.until("the standby's lag", lambda: any(
+            "standby" in row and "at most" in row for row in page.texts("tr")))
+        page.until("the priorities", lambda: page.texts("td:nth-child(3)")[:3] == ["37"] * 3)
+
     def test_the_overview_shows_what_the_member_says_or_that_health_is_unknown(self):
         self.open(1)
         page = self.browser
-        base = {"time": "1767225900", "members": [{"id": "7", "name": "bTE="}]}
+        base = {"time": "1767225900", "members": [{"id": "7", "name": "bTE=",
+                                                   "vitals": {"notes": ["Odd."]}}]}
         healthy = {**base, "summary": "Fine."}
         unsure = {"name": "c", "member_id": "255", "cause": "Unsure.", "remedy": "Look."}
         ill = {**base, "summary": "Ill.", "conditions": [
             {"name": "y", "severity": "WARNING", "cause": "Slow.", "remedy": "Wait."},
+            {**unsure, "member_id": "7"},
             {"name": "z", "severity": "CRITICAL", "member_id": "7", "since": "1767225600",
              "cause": "Full.", "detail": MARKUP.decode(), "remedy": "Run `etcdctl compact`."},
             unsure]}
@@ -100,12 +115,13 @@ class BrowserTest(ConsoleCase):
         def shows(answer, color, *texts):
             page.answer_overview(answer)
             page.until(texts, lambda: any(
-                all(text in verdict.text for text in texts)
-                for verdict in page.all(f".verdict.{color}")))
+                all(text in verdict for text in texts)
+                for verdict in page.texts(f".verdict.{color}")))
         shows(ill, "bad", "Ill.", MARKUP.decode(), "Remedy: Run etcdctl compact.",
               "z, since 2026-01-01T00:00:00Z (5 min)")
-        page.until("the member's order", lambda: [c.text for c in page.all(".verdict strong")] ==
-                   ["Cluster: Slow.", "m1: Full.", "ff: Unsure."])
+        page.sees("Note on m1: Odd.")
+        page.until("the member's order", lambda: page.texts(".verdict strong") ==
+                   ["Cluster: Slow.", "m1, ff: Unsure.", "m1: Full."])
         shows({**base, "summary": "Hard to say.", "conditions": [unsure]}, "unknown", "Hard to say")
         for answer, why in ((base, "older etcdd"),
                             ({"error": {"code": 14, "message": "no"}}, "request failed"),

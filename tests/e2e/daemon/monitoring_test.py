@@ -55,7 +55,7 @@ class MonitoringTest(ProcessesTest):
             dashboard = json.load(file)
         expressions = [target["expr"] for panel in dashboard["panels"]
                        for target in panel.get("targets", ())]
-        self.assertEqual(len(expressions), 37)
+        self.assertEqual(len(expressions), 38)
         with open(path_of("alerts.yaml"), encoding="utf-8") as file:
             alerts = re.findall(r"expr: (?:\|\n((?: {10}.*\n)+)|(.*)\n)", file.read())
         self.assertEqual(len(alerts), 30)

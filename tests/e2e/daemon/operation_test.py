@@ -51,13 +51,9 @@ class LogTest(MemberTest):
         log = os.path.join(m.scratch, "etcd.log")
         m.args += ["--log-outputs", log, "--enable-log-rotation", "--log-rotation-config-json",
                    '{"maxsize": 1, "maxbackups": 2, "compress": true}']
-        # The name of each unknown variable is told. A whole megabyte at once would overflow the
-        # log's queue, so the file begins nearly full.
-        with open(log, "w", encoding="utf-8") as file:
-            print(json.dumps({"msg": "unrecognized environment variable", "x": "x" * 900_000}),
-                  file=file)
-        many = {f"ETCD_UNKNOWN{i}" + "X" * 100_000: "x" for i in range(3)}
-        m.launch(env={**os.environ, **many})
+        with open(log, "w", encoding="utf-8") as file:  # no further line fits
+            print(json.dumps({"msg": "earlier", "x": "x" * ((1 << 20) - 50)}), file=file)
+        m.launch()
         self.wait_for(lambda: any(name.endswith(".gz") for name in os.listdir(m.scratch)))
         self.wait_for(lambda: os.path.exists(log) and m.ready in _text(log))
         self.assertEqual(m.log_text(), "")
@@ -66,9 +62,38 @@ class LogTest(MemberTest):
         self.assertRegex(old[0], r"^etcd-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}\.log\.gz$")
         with gzip.open(os.path.join(m.scratch, old[0]), "rt", encoding="utf-8") as file:
             lines = [json.loads(line) for line in file]
-        self.assertEqual({line["msg"] for line in lines}, {"unrecognized environment variable"})
+        self.assertEqual({line["msg"] for line in lines}, {"earlier"})
         self.assertEqual(m.terminate(), 0)
         self.assertIn("closed etcd server", _text(log))
+
+    def test_a_rotated_file_in_a_new_directory_beside_other_outputs(self):
+        m = self.member("--enable-log-rotation", '--log-rotation-config-json={"maxage": -1}')
+        log = os.path.join(m.scratch, "new", "logs", "etcd.log")
+        m.args += ["--log-outputs", f"stderr,{log},stderr,file://{log}"]
+        self.assertEqual(m.start().terminate(), 0)
+        self.assertEqual(_text(log), m.log_text())
+
+    def test_rotation_without_a_regular_file(self):
+        for outputs in "stderr,stdout", "stderr,/dev/null", "/dev/stderr":
+            m = self.member("--enable-log-rotation", "--log-outputs", outputs,
+                            "--data-dir", "/dev/null/data")
+            run = subprocess.run(m.command(), capture_output=True, text=True, check=False)
+            self.assertRegex(run.stderr, '"level":"fatal".*/dev/null')
+            self.assertNotIn("cannot write the log", run.stderr)
+
+    def test_the_server_log_is_sampled_and_the_audit_log_is_not(self):
+        m = self.member()
+        audit = os.path.join(m.scratch, "audit.log")
+        m.args += [f"--audit-log-path={audit}"]
+        client = self.client(m.start())
+        roles = [api.message("AuthRoleAddRequest")(name=f"many{i:0400}") for i in range(600)]
+        began = time.monotonic()
+        for call in [client.RoleAdd.future(role, timeout=60) for role in roles]:
+            call.result()
+        seconds = int(time.monotonic() - began) + 2  # a slow run only raises the bound
+        self.assertEqual(m.terminate(), 0)
+        self.assertIn(m.log_text().count("(404 bytes in all)"), range(100, 106 * seconds))
+        self.assertEqual(sum("many0" in line for line in _text(audit).splitlines()), 600)
 
     def test_console_lines_on_standard_output(self):
         m = self.member("--log-format=console", "--log-outputs=stdout")

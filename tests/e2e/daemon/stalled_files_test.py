@@ -50,12 +50,16 @@ class StalledLogTest(ClusterTest):
     def test_requests_are_served_and_dropped_lines_are_counted(self):
         m, log = self.launch_into_full_pipe()
         client = self.await_put(m)
-        for _ in range(500):  # each is logged, with its name
-            page(m, "/livez?exclude=" + "x" * 5000)
+
+        def flood():
+            for _ in range(50):  # logged with the names
+                page(m, f"/livez?exclude={'x' * 3500}&exclude={'y' * 3500}")
+            metrics = dict(line.rsplit(" ", 1) for line in page(m, "/metrics").splitlines())
+            return int(float(metrics["etcdd_log_dropped_lines_total"]))
+
+        self.until("a dropped line", flood)
+        dropped = flood()
         self.assertEqual(client.value(b"k"), b"v")
-        metrics = dict(line.rsplit(" ", 1) for line in page(m, "/metrics").splitlines())
-        dropped = int(float(metrics["etcdd_log_dropped_lines_total"]))
-        self.assertGreater(dropped, 0)
         told = 0
         while told < dropped:
             line = log.readline()

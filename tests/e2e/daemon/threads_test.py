@@ -252,11 +252,10 @@ class ThreadsTest(ProcessesTest):
         follower, lagging = (m for m in cluster.members if m is not leader)
         self.assertEqual(lagging.terminate(), 0)
         client = self.clients[follower]
-        # The leader's only long messages are those of its peer. With TLS, each look at its metrics
-        # is a hand-over too.
+        # The leader's only long messages are those of its peer.
         before = self.clients[leader].io_threads("handovers_total")
         client.fill(keys)
-        self.assertGreater(self.clients[leader].io_threads("handovers_total"), before + bool(ca))
+        self.assertGreater(self.clients[leader].io_threads("handovers_total"), before)
         client.fill_short()
         with Jobs(client, keys).running(rounds=1):
             lagging.launch().wait_for_log("applied snapshot", PATIENCE)

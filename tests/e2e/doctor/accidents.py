@@ -1,15 +1,13 @@
-"""Operators' accidents on an Installation, and the remedies that doctor prints.
+"""Operators' accidents on an Installation. Each takes the installation and one of its members."""
 
-A remedy sees only doctor's condition. It does not know which accident has happened.
-"""
-
-import pathlib
-import re
+import os
 import secrets
+import shutil
 
 import api
 import logins
 import member
+import remedies
 
 
 def misconfigure(site, members, flag, value):
@@ -23,7 +21,7 @@ def lists_only_itself(site, m):
 
 
 def lists_old_addresses(site, m):
-    old = [f"{other.name}=http://127.0.0.1:{member.free_port()}"
+    old = [f"{other.name}={m.peer_scheme}://127.0.0.1:{member.free_port()}"
            for other in site.members if other is not m]
     misconfigure(site, [m], "initial-cluster", ",".join([f"{m.name}={m.peer_url}", *old]))
 
@@ -44,7 +42,7 @@ def others_allow_no_learner(site, m):
     misconfigure(site, [other for other in site.members if other is not m], "max-learners", "0")
 
 
-def authentication_without_a_secret(site, m):
+def authentication_is_turned_on(site, m):
     with api.Client(m.endpoint) as client:
         logins.turn_on(client)
     site.has_users = True
@@ -76,6 +74,7 @@ def key_files_are_overwritten(site, _):
 
 
 def a_job_deletes_backups(site, _):
+    site.lost_writes.clear()
     for path in [*site.share.glob("*/*/base/[!.]*"), *site.share.glob("*/*/log/[!.]*")]:
         path.unlink(missing_ok=True)
 
@@ -87,7 +86,7 @@ def power_cut(site, _):
 
 
 def rehearsal(site, _):
-    m, = site.cluster(1).members
+    m, = site.cluster(1, scheme=site.machines.scheme).members
     site.set_up_machine(m)
     m.settings["initial-cluster"] = f"{m.name}={m.peer_url}"
     site.start(m, flags=["--backup-restore-if-empty", "--backup-read-only"])
@@ -105,7 +104,7 @@ def a_stale_survivor_was_forced(site, m):
     m.terminate()
     site.write()
     site.await_archived()
-    site.writes.pop()
+    site.lost_writes.append(site.writes.pop())
     others = [other for other in site.members if other is not m]
     site.lose_disks(*others)
     for other in others:
@@ -114,47 +113,96 @@ def a_stale_survivor_was_forced(site, m):
     site.await_ready(*others)
 
 
-# These need a healthy cluster, so they come first.
-EVENTS = [power_cut, rehearsal, a_disk_was_replaced, a_stale_survivor_was_forced]
-MISTAKES = [lists_only_itself, lists_old_addresses, has_another_token, lacks_auto,
-            has_a_short_retention, others_allow_no_learner, authentication_without_a_secret,
-            one_boots_without_the_share, all_boot_without_the_share, key_files_are_overwritten,
-            a_job_deletes_backups]
+def all_started_empty(site, _):
+    site.await_archived()
+    site.lose_disks(*site.members)
+    site.start(*site.members, flags=["--initial-cluster-state=new"])  # `auto` would wait
+    remedies.follow_until(site, lambda report: report["status"] == "ok")
 
 
-def correct_named_flags(site, detail):
-    if "Give all members the same --join-secret-file" in detail:
-        secret = pathlib.Path(site.members[0].scratch, "join.secret")
-        secret.write_text(site.key[::-1])
-        site.common["join-secret-file"] = secret
-    named = re.findall(r"--([a-z-]+)", detail)
+def the_share_is_emptied(site, _):
+    site.lost_writes.clear()
+    site.share.rename(site.share.with_name("lost"))
+    site.share.mkdir(exist_ok=True)
+
+
+def take_new_address(site, m):
+    """Returns the member's ID. As in the manual, only its own settings get the address."""
+    m.peer_port = member.free_port()
+    m.peer_url = f"{m.peer_scheme}://{m.host}:{m.peer_port}"
+    m.settings |= {"initial-advertise-peer-urls": m.peer_url,
+                   "initial-cluster": site.machines.initial_cluster()}
+    return site.ask(m, lambda client: client.status()).header.member_id
+
+
+def an_address_changes(site, m):
+    own_id = take_new_address(site, m)
+    request = api.message("MemberUpdateRequest")(ID=own_id, peerURLs=[m.peer_url])
+    other = next(other for other in site.members if other is not m)
+    m.terminate()
+    site.ask(other, lambda client: client.MemberUpdate(request, timeout=5))
+    site.start(m)
+
+
+def two_addresses_change(site, m):
+    for other in site.members:
+        if other is not m:
+            an_address_changes(site, other)
+
+
+def a_machine_was_replaced(site, m):
+    request = api.message("MemberRemoveRequest")(ID=take_new_address(site, m))
+    other = next(other for other in site.members if other is not m)
+    site.lose_disks(m)
+    # A removal that has timed out may have succeeded.
+    site.ask(other, lambda client: (
+        len(client.MemberList(api.message("MemberListRequest")(), timeout=5).members) == 2
+        or client.MemberRemove(request, timeout=5)))
+    site.start(m)
+
+
+def the_wal_gets_its_own_disk(site, m):
+    m.terminate()
+    m.settings["wal-dir"] = m.disks["wal-dir"] = os.path.join(m.scratch, "wal")
+    shutil.move(m.wal_dir(), m.disks["wal-dir"])
+    site.start(m)
+
+
+def archives_go_to_the_data_disks(site, _):
     for m in site.members:
-        corrected = {flag: value for flag, value in m.settings.items() if flag not in named}
-        right = site.right_settings(m)
-        corrected |= {flag: right[flag] for flag in named if flag in right}
-        if corrected != m.settings:
-            m.settings = corrected
-            site.restart(m)
+        misconfigure(site, [m], "backup-url", f"file://{m.data_dir}/backup")
 
 
-def apply_remedy(site, condition):
-    """Does nothing for a condition that ends by itself."""
-    name, words = condition["name"], f"{condition['detail']} {condition['remedy']}"
-    m = next((m for m in site.members if m.name == condition["member"]), None)
-    if name in ("settings_differ", "cannot_rejoin"):
-        correct_named_flags(site, condition["detail"])
-    elif name == "force_flag_set":
-        site.restart(m)
-    elif name.startswith("backup_"):
-        if "mounted" in words:
-            site.mount(m)
-        if re.search(r"key.file|that key back", words):
-            m.key_file.write_text(site.key)
-        if not m.mount.is_symlink() or m.key_file.read_text() != site.key:
-            return
-        if named := re.search(r"prune URL (--timeline ([^ `]+)[^`]*)", words):
-            # Several members report the same timeline.
-            if named[2] in site.backup(m, "list"):
-                site.backup(m, "prune", *named[1].split(), "--yes")
-        elif "--accept-loss" in words and "several clusters" not in str(site.examine()):
-            site.backup(m, "prune", "--accept-loss")
+def use_a_secret(site):
+    if not site.secret_flag:
+        site.secret_flag = "join-secret-file"
+        for m in site.members:
+            misconfigure(site, [m], site.secret_flag, m.secret_file)
+
+
+def a_rotation_misses_a_restart(site, m):
+    use_a_secret(site)
+    site.secrets = site.secrets[1:] or [secrets.token_hex(32)]
+    for each in site.members:
+        site.write_secrets(each)
+    site.restart(*(other for other in site.members if other is not m))
+
+
+def a_secret_file_is_overwritten(site, m):
+    use_a_secret(site)
+    m.secret_file.write_text(secrets.token_hex(32))
+
+
+def a_restart(site, m):
+    site.restart(m)
+
+
+# These need a healthy cluster, so they come first.
+EVENTS = [power_cut, rehearsal, a_disk_was_replaced, a_stale_survivor_was_forced,
+          all_started_empty, an_address_changes, two_addresses_change, a_machine_was_replaced]
+MISTAKES = [lists_only_itself, lists_old_addresses, has_another_token, lacks_auto,
+            has_a_short_retention, others_allow_no_learner, authentication_is_turned_on,
+            one_boots_without_the_share, all_boot_without_the_share, key_files_are_overwritten,
+            a_job_deletes_backups, the_share_is_emptied, archives_go_to_the_data_disks]
+# A restart of the member would end these, or cut it off, so they come last.
+UNTIL_A_RESTART = [a_rotation_misses_a_restart, a_secret_file_is_overwritten]

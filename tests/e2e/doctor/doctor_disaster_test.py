@@ -1,8 +1,9 @@
 """Whatever doctor promises must hold in a disaster, and its remedies must make it green.
 
-A seed plays operators' accidents, and asks doctor. Then it destroys one disk or all disks, and
-recovers as the manual says. In half of the seeds, the operator ignores warnings as long as doctor
-promises that recovery.
+A seed plays operators' accidents, restarts a member, and asks doctor. Then it destroys one disk or
+all disks, and recovers as the manual says. In half of the seeds, the operator ignores warnings as
+long as doctor promises that recovery. Seeds share no port and no file, so ranges of them can run
+side by side.
 """
 
 import argparse
@@ -10,13 +11,11 @@ import datetime
 import json
 import os
 import random
-import re
 import sys
-import time
 import unittest
 
 import accidents
-import member
+import remedies
 from doctor_case import SideBySide, utl
 from installation import Installation
 
@@ -42,52 +41,58 @@ class DisasterTest(Installation):
 
     def runTest(self):
         draw = random.Random(self.seed)
-        self.install()
+        self.install(has_peer_tls=draw.random() < 0.3)
         self.write()
         self.await_archived()
         played = draw.sample(accidents.EVENTS, draw.randint(0, 1))
         played += draw.sample(accidents.MISTAKES, draw.randint(1 - len(played), 2))
         for accident in played:
-            victim = draw.choice(self.members)
-            self.story.append(f"{accident.__name__} {victim.name}")
-            accident(self, victim)
-            self.write()
-        time.sleep(1)  # doctor's times are whole seconds
+            self.play(accident, victim := draw.choice(self.members))
+        if draw.random() < 0.4:
+            self.play(accidents.the_wal_gets_its_own_disk, victim)  # this restarts it too
+        else:
+            self.play(accidents.a_restart, draw.choice(self.members))
+        if draw.random() < 0.3:
+            self.play(draw.choice(accidents.UNTIL_A_RESTART), victim)
         self.write()
         question = draw.choice(["rejoin", "restore"])
         report = self.consult(question, ignores_warnings=draw.random() < 0.5)
         if question == "rejoin":
-            self.lose_one_disk(victim, report)
+            self.lose_one_disk(victim, draw.choice(list(victim.disks)), report)
         else:
             # Members with different settings do not found a cluster together.
-            self.lose_all_disks(report, by_hand=draw.random() < 0.5 or report["status"] != "ok")
+            may_differ = report["status"] != "ok" or "--initial-cluster differs" in str(report)
+            self.lose_all_disks(report, by_hand=draw.random() < 0.5 or may_differ)
         print(f"\n{self}", flush=True)
 
-    def consult(self, question, ignores_warnings):
-        """Applies remedies until the operator is content. Returns that report."""
-        over = member.deadline(2 * member.PATIENCE_SECONDS)
-        while True:
-            report = self.examine()
-            is_content = ignores_warnings or report["status"] == "ok"
-            if is_content and promises(report, question):
-                self.story.append(report["status"])
-                return report
-            self.assertFalse(over(), f"the remedies do not help: {json.dumps(report, indent=1)}")
-            for condition in report["conditions"]:
-                if condition["name"] not in self.story:
-                    self.story.append(condition["name"])
-                accidents.apply_remedy(self, condition)
-            time.sleep(1)
+    def play(self, accident, m):
+        self.story.append(f"{accident.__name__} {m.name}")
+        accident(self, m)
+        self.write()
 
-    def lose_one_disk(self, victim, report):
-        self.story.append("one disk is lost")
-        self.lose_disks(victim)
+    def consult(self, question, ignores_warnings):
+        """Follows remedies until the operator is content. Returns that report."""
+        report = remedies.follow_until(self, lambda said: (
+            promises(said, question) and (ignores_warnings or said["status"] == "ok")))
+        self.story.append(report["status"])
+        if report["status"] == "ok":
+            self.assertEqual(self.lost_writes, [], "doctor is silent about lost writes")
+            for m in self.members:
+                self.assertEqual(m.secrets_in_use, self.secrets, "a retired secret is in use")
+        return report
+
+    def all_keys(self):
+        return {write.key for write in self.writes} | self.put_back
+
+    def lose_one_disk(self, victim, disk, report):
+        self.story.append(f"{victim.name} loses its {disk}")
+        self.lose_disks(victim, only=disk)
         if report["failures_tolerated"] > 0:
             self.write()
         self.start(victim)
         self.write()
         for m in self.members:
-            self.assertEqual(self.keys(m), {write.key for write in self.writes})
+            self.assertEqual(self.keys(m), self.all_keys())
 
     def lose_all_disks(self, report, by_hand):
         self.story.append("all disks are lost" + (", restore by hand" if by_hand else ""))
@@ -98,17 +103,13 @@ class DisasterTest(Installation):
         for moment in (window["from"], window["to"]) if window else ():
             self.check_restore_to(moment)
         if by_hand:
-            flags = []
-            for m in self.members:
-                m.settings = self.right_settings(m)
-                said = self.backup(m, "restore", "--set-aside-old-data", *flags)
-                flags = flags or re.search("restore the other members with: (.*)", said)[1].split()
+            self.restore()
         self.start(*self.members, flags=[] if by_hand else ["--backup-restore-if-empty"])
         end = seconds_of(window["to"]) if window else self.writes[-1].began
         for m in self.members:
             keys = self.keys(m)
             self.assertLessEqual({write.key for write in self.writes if write.ended < end}, keys)
-            self.assertLessEqual(keys, {write.key for write in self.writes})
+            self.assertLessEqual(keys, self.all_keys())
         self.write()
 
     def check_restore_to(self, moment):

@@ -1,5 +1,6 @@
 """Real faults: `etcddutl doctor` names each one first, and is silent after the remedy it prints."""
 
+import contextlib
 import os
 import pathlib
 import random
@@ -46,7 +47,8 @@ class Firewall(Relay):
         self.blocked = text
         for connection, head in self._open:
             if text in head:
-                connection.shutdown(socket.SHUT_RDWR)
+                with contextlib.suppress(OSError):  # it may have ended
+                    connection.shutdown(socket.SHUT_RDWR)
 
     def __init__(self, port, to):
         self._open = []
@@ -54,12 +56,11 @@ class Firewall(Relay):
 
     def _serve(self, near):
         entry = (near, near.recv(1 << 16, socket.MSG_PEEK).lower())
+        self._open.append(entry)  # before the check, so that block() cannot miss it
         if self.blocked and self.blocked in entry[1]:
             near.close()
             return
-        self._open = [*self._open, entry]
         super()._serve(near)
-        self._open = [other for other in self._open if other is not entry]
 
 
 class FaultsTest(DoctorCase):
@@ -228,7 +229,7 @@ class FaultsTest(DoctorCase):
     def test_a_full_database(self):
         m, client = self.one(*SMALL_QUOTA)
         self.assertTrue(any(is_refused(client.put, b"%d" % i, MEGABYTE) for i in range(99)))
-        self.names_first("nospace_alarm", "Delete keys and compact", m)
+        self.names_first("nospace_alarm", "delete keys and compact", m)
         self.clear(client)
         self.is_silent(m)
 
@@ -236,15 +237,16 @@ class FaultsTest(DoctorCase):
         m, client = self.one(*SMALL_QUOTA)
         while client.status().dbSizeInUse < 13.5 * len(MEGABYTE):
             client.put(random.randbytes(8), MEGABYTE[:50_000])
-        self.names_first("database_almost_full", "Delete keys and compact", m)
+        self.names_first("database_almost_full", "delete keys and compact", m)
         self.clear(client)
         self.is_silent(m)
 
     def test_a_history_that_nobody_compacts(self):
         m, client = self.one(*SMALL_QUOTA)
-        revisions = [client.put(b"key", MEGABYTE).header.revision for _ in range(6)]
-        self.names_first("no_compaction", "etcdctl compact", m)
-        client.compact(revisions[-1])
+        for _ in range(6):
+            client.put(b"key", MEGABYTE)
+        report = self.names_first("no_compaction", "the command in the detail", m)
+        subprocess.run(report["conditions"][0]["detail"].split("`")[1], shell=True, check=True)
         self.is_silent(m)
 
     def test_a_prefix_at_its_quota(self):
@@ -255,7 +257,7 @@ class FaultsTest(DoctorCase):
         client.put(b"/app/1", b"v")
         self.until("a quota", lambda: set_quota("1").returncode == 0)
         self.assertTrue(is_refused(client.put, b"/app/2", b"v"))
-        report = self.names_first("quota_exceeded", "etcddutl quota set", m)
+        report = self.names_first("quota_exceeded", "set the quota again", m)
         self.assertIn("/app/", report["conditions"][0]["detail"])
         self.assertEqual(set_quota("9").returncode, 0)
         self.is_silent(m)
@@ -265,7 +267,8 @@ class FaultsTest(DoctorCase):
         filler = fill.Filler(m.port)
         self.addCleanup(filler.close)
         filler.fill("keys", key_bytes=4000, txns=2)
-        self.names_first("key_memory_full", "raise the memory limit", m)
+        report = self.names_first("key_memory_full", "Raise the memory limit", m)
+        self.assertIn("keys and their history take the most", report["conditions"][0]["detail"])
         self.restart(m, "--memory-limit-bytes", str(512 << 20))
         self.is_silent(m)
 

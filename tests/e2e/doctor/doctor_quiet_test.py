@@ -32,12 +32,13 @@ class QuietTest(DoctorCase):
             self.assertFalse(self.doctor(members)["conditions"])
 
     def test_rolling_restarts(self):
+        share = self.other_disk()
         cluster = self.cluster(3, "--initial-cluster-state=auto", "--bcrypt-cost=4")
         members = cluster.members
         secret = pathlib.Path(members[0].scratch, "secret")
         secret.write_text(secrets.token_hex(32))
         for m in members:
-            m.args += [f"--backup-url=file://{secret.parent}/store", f"--join-secret-file={secret}",
+            m.args += [f"--backup-url=file://{share}/store", f"--join-secret-file={secret}",
                        f"--audit-log-path={m.scratch}/audit",
                        f"--auth-token=jwt,priv-key={secret},sign-method=HS256,ttl=24h"]
         client = self.client(cluster.start().members[0])

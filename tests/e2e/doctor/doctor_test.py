@@ -3,6 +3,7 @@
 import pathlib
 import re
 import shutil
+import time
 import unittest
 
 import grpc
@@ -11,12 +12,17 @@ import api
 import logins
 import member
 import released
+from archive_case import backup_metric
 from doctor_case import DoctorCase, SideBySide, names, utl
 from http_pages import fetch
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 ACTIVATE, NOSPACE = 1, 1
 AUTO = ("--initial-cluster-state", "auto")
+
+
+def promises_restore(report):
+    return report["restore"]["answer"] == "yes"
 
 
 class DoctorTest(DoctorCase):
@@ -26,8 +32,9 @@ class DoctorTest(DoctorCase):
         self.is_silent(asked)
         done = utl("doctor", "--endpoints", asked.endpoint)
         self.assertEqual(done.returncode, 0)
-        self.assertRegex(done.stdout, "^All is well; 1 member may fail.\n"
-                         "Members that may fail: 1\n"
+        self.assertRegex(done.stdout, "^All is well; 1 member may fail. But a member that loses "
+                         "its disk does not come back, and there is no restore if all disks .*"
+                         "\nMembers that may fail: 1\n  Evidence: 3 of 3 voters .*\n"
                          "A member that loses its disk comes back: no .m0, m1, m2: without .*\n"
                          "Restore if all disks are lost: no .no member uploads .*\n"
                          "etcdd versions: .*\n$")
@@ -40,11 +47,33 @@ class DoctorTest(DoctorCase):
         self.assertIn("\netcdd_failures_tolerated 0\n", fetch(asked.port, "/metrics")[2])
         done = utl("doctor", "--endpoints", f"{lost.endpoint},{asked.endpoint}")
         self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stdout, "^The cluster needs attention; no member may fail.\n"
-                         "Members that may fail: 0\n.*\n.*\n"
+        self.assertRegex(done.stdout, "^The cluster needs attention; no member may fail. A .*\n"
+                         "Members that may fail: 0\n  Evidence: at most 2 of 3 .*\n.*\n.*\n"
                          "etcdd versions: m[01] [^ ]+, m[01] [^ ]+\n\n"
                          f"WARNING member_unreachable on m2 since {condition['since']}\n"
                          "  Cause:  .*\n  Detail: .*refused\n  Remedy: .*\n$")
+
+    def test_a_member_that_never_had_a_quorum_tells_why_and_a_shared_fault_stands_once(self):
+        asked, second, third = self.cluster(3).members
+        asked.args.append(f"--backup-url=file://{asked.scratch}/archive")
+        asked.launch()
+        self.report_where(lambda report: "no_quorum" in names(report), asked)
+        text = utl("doctor", "--endpoints", asked.endpoint).stdout
+        self.assertRegex(text.split("\n\n")[1],
+                         "^WARNING member_unreachable on m1, m2 since .*\n  Cause: .*\n"
+                         f"  Detail: m1: .*:{second.peer_port}.*refused\n"
+                         f"  Detail: m2: .*:{third.peer_port}.*refused\n  Remedy: .*$")
+        self.assertRegex(text.split("\n\n")[2], "Bring the others back.*`etcddutl failover ")
+        self.assertIn("comes back: not checked (", text)
+
+    def test_an_advised_command_has_the_user_and_not_the_password(self):
+        m = self.member("--bcrypt-cost=4").start()
+        client = self.client(m)
+        client.alarm(ACTIVATE, client.status().header.member_id, NOSPACE)
+        logins.turn_on(client)
+        report = self.doctor(m, "--user", f"root:{logins.PASSWORD}")
+        self.assertIn(f"`etcdctl alarm disarm --endpoints=http://{m.endpoint} --user=root`",
+                      report["conditions"][0]["remedy"])
 
     def test_a_quota_that_only_one_member_has_seen_refuse(self):
         members = self.started(3).members
@@ -97,8 +126,12 @@ class DoctorTest(DoctorCase):
         self.assertEqual({each["member"] for each in report["conditions"][:2]}, {"m1", "m2"})
 
     def check_older_cluster(self, **options):
-        cluster = self.started(3, **options)
-        asked, second, third = cluster.members
+        cluster = self.cluster(3, **options)
+        for m in cluster.members:  # in memory: one slow sync would spoil the mean since the start
+            m.data_dir = f"{self.other_disk()}/data"
+        self.addCleanup(cluster.stop)  # before those folders go
+        asked, second, third = cluster.start().members
+        self.clients = {m: self.client(m, timeout_seconds=10) for m in cluster.members}
         report = self.is_silent(asked)
         self.assertNotIn("All is well", report["summary"])
         self.assertIn("were not checked", report["note"])
@@ -132,6 +165,21 @@ class DoctorTest(DoctorCase):
                 for each in report["conditions"]), m)
             self.assertEqual(report["rejoin"]["answer"], "unknown")
 
+    def test_priorities_and_answers_beside_release_1_1(self):
+        older = {"program": released.program("af3e69cc")}
+        cluster = self.started(3, *AUTO, places=[{}, older, older])
+        preferred = cluster.members[0]
+        preferred.kill()
+        self.report_where(lambda report: names(report) == ["member_unreachable"], cluster.members)
+        preferred.args.append("--leader-priority=1")
+        preferred.start()
+        self.until("it leads", lambda: "\netcd_server_is_leader 1\n" in fetch(
+            preferred.port, "/metrics")[2])
+        for m in cluster.members[:2]:
+            report = self.report_where(lambda report: report["failure"]["answer"] == "yes", m)
+            self.assertIn("3 of 3 voters", report["evidence"]["failure"])
+            self.assertIn("no restore", report["summary"])
+
     def test_an_endpoint_that_does_not_answer(self):
         silent = self.member()
         report = self.report_where(lambda report: names(report) == ["endpoint_unreachable"],
@@ -162,13 +210,51 @@ class DoctorTest(DoctorCase):
             secret.write_text("a" * 32)
             cluster = self.started(3, *AUTO, f"{flag}={secret}", scheme=scheme)
             asked = cluster.members[0]
+            self.report_where(lambda report: report["rejoin"]["answer"] == "yes", asked)
             secret.write_text("b" * 32)
+            self.assertNotEqual(self.doctor(asked)["rejoin"]["answer"], "yes")
             report = self.report_where(
                 lambda report: names(report)[:1] == ["cannot_rejoin"], asked)
             self.assertIn(flag, report["conditions"][0]["detail"])
             secret.write_text("a" * 32)
             self.report_where(lambda report: report["rejoin"]["answer"] == "yes", asked)
             cluster.stop()
+
+    def test_both_ends_of_the_period_restore_around_a_write_of_unknown_time(self):
+        share = pathlib.Path(self.other_disk(), "share")
+        m = self.member(f"--backup-url=file://{share}").start()
+        self.report_where(promises_restore, m)
+        away = share.rename(share.with_name("away"))
+        share.symlink_to("/dev/null")
+        time.sleep(1)  # so that a whole second lies between the base backup and the write
+        revision = self.client(m).put(b"key", b"").header.revision
+        m.kill()
+        share.unlink()
+        away.rename(share)
+        m.start()
+        self.until("the upload", lambda: backup_metric(m, "revision") == revision)
+        report = self.report_where(promises_restore, m)
+        for end, expected in (("from", revision - 1), ("to", revision)):
+            done = utl("backup", "restore", f"file://{share}", "--time", report["restore"][end],
+                       "--to-file", f"{m.scratch}/{end}.db")
+            self.assertIn(f"restored revision {expected} ", done.stdout + done.stderr)
+        self.assertIn("near a restart", report["evidence"]["restore"])
+
+    def test_the_others_do_not_vouch_for_the_backup_of_a_restarted_member(self):
+        share, key = self.other_disk(), pathlib.Path(self.member().scratch, "key")
+        key.write_text("a" * 64)
+        other_key = key.with_name("other")
+        other_key.write_text("b" * 64)
+        cluster = self.started(3, f"--backup-url=file://{share}/a", f"--backup-key-file={key}")
+        self.report_where(promises_restore, cluster.members)
+        leader = self.leader_of(cluster)
+        odd = next(m for m in cluster.members if m is not leader)
+        usual = odd.args
+        for mistake in (f"--backup-key-file={other_key}", f"--backup-url=file://{share}/b"):
+            odd.terminate()
+            odd.args = [*usual, mistake]
+            report = self.doctor(odd.start())
+            self.assertFalse(promises_restore(report), report)
 
     def test_a_cluster_that_was_forced_from_a_live_one(self):
         for program in (member.etcdd_binary(), released.program("a89db85f")):
@@ -217,7 +303,8 @@ class DoctorTest(DoctorCase):
             self.report_where(lambda report: names(report) == found, m.start(), *root)
 
     def test_the_manual_lists_each_condition(self):
-        kinds = re.findall(r'\{"(\w+)",\s+k(\w+),', (ROOT / "server/base/condition.cc").read_text())
+        kinds = re.findall(r'\{"(\w+)",\s+k(\w+),',
+                           (ROOT / "server/health/condition_texts.cc").read_text())
         listed = re.findall(r"^\| `(\w+)` \| (critical|warning|unknown) \|",
                             (ROOT / "docs/troubleshooting.md").read_text(), re.MULTILINE)
         self.assertGreater(len(kinds), 20)

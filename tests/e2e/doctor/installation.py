@@ -5,9 +5,12 @@ stands in for its mount of the share.
 """
 
 import collections
+import contextlib
 import os
 import pathlib
+import re
 import secrets
+import shlex
 import shutil
 import time
 
@@ -23,16 +26,21 @@ Write = collections.namedtuple("Write", "key began ended revision")
 
 class Installation(DoctorCase):
 
-    def install(self):
-        self.machines = self.cluster(3)
+    def install(self, has_peer_tls):
+        self.machines = self.cluster(3, scheme="https" if has_peer_tls else "http")
         self.members = self.machines.members
-        self.share = pathlib.Path(self.members[0].scratch, "share")
+        self.share = pathlib.Path(self.other_disk(), "share")
         self.share.mkdir()
         self.key = secrets.token_hex(32)
+        self.secret_flag = "peer-tls-secret-file" if has_peer_tls else None
+        # The intended lines of each secret file. Peer TLS begins in the middle of a rotation.
+        self.secrets = [secrets.token_hex(32) for _ in range(2 if has_peer_tls else 1)]
         self.writes = []
+        self.lost_writes = []  # by a failover; the archive has them
+        self.put_back = set()  # the keys of lost writes that the operator has fetched
         self.has_users = False
         self.common = {
-            "initial-cluster": self.machines.initial_cluster(), "initial-cluster-state": "auto",
+            "initial-cluster-state": "auto",
             "initial-cluster-token": "shop", "bcrypt-cost": "4", "backup-retention": "1h",
             "backup-upload-interval": "100ms"}
         for m in self.members:
@@ -42,22 +50,34 @@ class Installation(DoctorCase):
     def set_up_machine(self, m):
         m.mount, m.key_file = pathlib.Path(m.scratch, "mount"), pathlib.Path(m.scratch, "key")
         m.key_file.write_text(self.key)
+        m.secret_file = pathlib.Path(m.scratch, "secret")
+        self.write_secrets(m)
+        m.disks = {"data-dir": m.data_dir}
         self.mount(m)
         m.settings = self.right_settings(m)
 
     def right_settings(self, m):
-        return {**self.common, "name": m.name, "data-dir": m.data_dir,
+        secret = {self.secret_flag: m.secret_file} if self.secret_flag else {}
+        return {**self.common, **secret, **m.disks, "name": m.name,
+                "initial-cluster": self.machines.initial_cluster(),
                 "initial-advertise-peer-urls": m.peer_url, "backup-url": f"file://{m.mount}",
                 "backup-key-file": m.key_file}
 
+    def write_secrets(self, m):
+        m.secret_file.touch(0o600)
+        m.secret_file.write_text("\n".join(self.secrets))
+
     def mount(self, m):
-        if not m.mount.is_symlink():
+        while not m.mount.is_symlink():
             shutil.rmtree(m.mount, ignore_errors=True)
-            m.mount.symlink_to(self.share)
+            with contextlib.suppress(FileExistsError):  # the running member has written there again
+                m.mount.symlink_to(self.share)
 
     def start(self, *members, flags=()):
         for m in members:
             m.args = [*(f"--{name}={value}" for name, value in m.settings.items()), *flags]
+            m.secrets_in_use = m.secret_file.read_text().split()
+            m.key_in_use = m.key_file.read_text()
             m.launch()
         self.await_ready(*members)
 
@@ -79,11 +99,14 @@ class Installation(DoctorCase):
             self.start(m)
 
     @staticmethod
-    def lose_disks(*members):
+    def lose_disks(*members, only=None):
+        """Replaces their disks with empty ones. `only`: the flag of a single disk."""
         for m in members:
             m.kill()
         for m in members:
-            shutil.rmtree(m.data_dir)
+            for flag in [only] if only else m.disks:
+                shutil.rmtree(m.disks[flag])
+                os.mkdir(m.disks[flag], 0o700)
 
     def ask(self, m, request):
         def once():
@@ -110,6 +133,14 @@ class Installation(DoctorCase):
     def examine(self):
         login = ["--user", f"root:{logins.PASSWORD}"] if self.has_users else []
         return self.doctor(self.members, *login)
+
+    def restore(self, *flags):
+        """Restores each stopped member from its own settings. The first one gets the flags."""
+        first, *others = self.members
+        said = self.backup(first, "restore", "--set-aside-old-data", *flags)
+        printed = shlex.split(re.search("restore the other members with: (.*)", said)[1])
+        for m in others:
+            self.backup(m, "restore", "--set-aside-old-data", *printed)
 
     def backup(self, m, command, *flags):
         """Runs `etcddutl backup` with the member's environment file. Returns what it prints."""

@@ -69,6 +69,12 @@ class Browser:
     def all(self, selector):
         return self.driver.find_elements(By.CSS_SELECTOR, selector)
 
+    def texts(self, selector):
+        """Reads them in one step, so the page cannot redraw in between."""
+        return self.driver.execute_script(
+            "return [...document.querySelectorAll(arguments[0])].map((each) => each.innerText)",
+            selector)
+
     def one(self, selector):
         return self.until(selector, lambda: self.all(selector))[0]
 

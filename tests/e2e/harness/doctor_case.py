@@ -3,7 +3,9 @@
 import concurrent.futures
 import json
 import os
+import shutil
 import subprocess
+import tempfile
 import time
 import unittest
 
@@ -36,6 +38,12 @@ class SideBySide(unittest.TestSuite):
 
 
 class DoctorCase(ProcessesTest):
+
+    def other_disk(self):
+        """A folder for an archive. doctor promises no restore from the members' own disk."""
+        folder = tempfile.mkdtemp(prefix="etcdd-share-", dir="/dev/shm")
+        self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
+        return folder
 
     def doctor(self, at, *flags):
         """`at`: a member, or a list of members."""

@@ -11,11 +11,13 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import slow_device
+
 _EXT4 = ["mkfs.ext4", "-q", "-m0", "-b4096"]
 # The command that makes each kind, and its mount options.
-KINDS = {"ext4": (_EXT4, "loop,noinit_itable"),
-         "ext4-writeback": (_EXT4, "loop,noinit_itable,data=writeback"),
-         "xfs": (["mkfs.xfs", "-q"], "loop")}
+KINDS = {"ext4": (_EXT4, "noinit_itable"),
+         "ext4-writeback": (_EXT4, "noinit_itable,data=writeback"),
+         "xfs": (["mkfs.xfs", "-q"], "defaults")}
 # ioctl_xfs_goingdown(2); ext4 has the same numbers.
 _SHUTDOWN = 0x8004587D
 _WITHOUT_LOG_FLUSH = 2
@@ -32,11 +34,15 @@ def _enter_own_mounts() -> bool:
 
 
 class LoopDisk:
-    """A new file system at `path`. It is removed after the cleanups that `test` adds later."""
+    """A new file system at `path`. It is removed after the cleanups that `test` adds later.
+    A disk with a `speed` has no power cuts."""
 
-    def __init__(self, test: unittest.TestCase, size: int, kind: str = "ext4") -> None:
+    def __init__(self, test: unittest.TestCase, size: int, kind: str = "ext4",
+                 speed: slow_device.Speed | None = None) -> None:
         if not os.path.exists("/dev/loop-control") or not _enter_own_mounts():
             test.skipTest("needs root and loop devices")
+        if speed and not os.path.exists("/dev/fuse"):
+            test.skipTest("needs FUSE")
         home = Path(tempfile.mkdtemp(prefix="etcdd-disk-"))
         test.addCleanup(shutil.rmtree, home)
         self.path = home / "mount"
@@ -46,6 +52,8 @@ class LoopDisk:
         os.truncate(self._image, size)
         make, self._options = KINDS[kind]
         subprocess.run([*make, self._image], check=True)
+        self._source = ([test.enterContext(slow_device.attached(self._image, speed))] if speed
+                        else ["-o", "loop", self._image])
         try:
             self._mount()
         except subprocess.CalledProcessError:
@@ -53,7 +61,7 @@ class LoopDisk:
         test.addCleanup(self._unmount)
 
     def _mount(self) -> None:
-        subprocess.run(["mount", "-o", self._options, self._image, self.path], check=True)
+        subprocess.run(["mount", "-o", self._options, *self._source, self.path], check=True)
 
     def _unmount(self) -> None:
         subprocess.run(["umount", self.path], check=True)

@@ -123,7 +123,7 @@ class BackupPageTest(reader.PageTest):
         self.assertIsNone(first.fault(code, output), output)
         first.used = True
         pinned = re.search("other members with: (.*)", output)[1]
-        others.text = re.sub("--timeline .* REVISION", pinned, others.text)
+        others.text = re.sub("--timeline .* MEMBERS", pinned, others.text)
 
     def test_a_cluster_from_its_archive(self):
         machines = self.three()

@@ -39,13 +39,34 @@ class SitesPageTest(reader.PageTest):
         for m in voters:
             m.end(by=signal.SIGKILL)
         m4.end()
-        self.follow(self.below("Fail over"), m4)
+        self.follow(self.below("With flags, or in a container"), m4)
         back = self.below("Fail back")
         self.follow(back[:3], *voters)
         m4.end()
         self.follow(back[3:], m4)
         self.assert_value(m4, "k", "v", "10.0.0.1:2379")
         self.assert_value(m4, "site", "b", "10.0.0.1:2379")
+
+    def test_a_failover_under_systemd_with_client_tls(self):
+        *voters, m4 = self.four()
+        m4.write("etcdd_1.deb", "")
+        m4.do("apt install ./etcdd_1.deb && systemctl stop etcdd")
+        m4.do("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=m4"
+              " -addext subjectAltName=IP:$ip -keyout m4.key -out m4.crt")
+        m4.do("install -D -o etcdd -m 400 -t /etc/etcdd m4.key m4.crt peer.secret")
+        m4.do("env ETCD_{LISTEN,ADVERTISE}_CLIENT_URLS=https://$ip:2379 ETCD_CLIENT_CERT_AUTH=true"
+              " ETCD_{CERT,TRUSTED_CA}_FILE=/etc/etcdd/m4.crt ETCD_KEY_FILE=/etc/etcdd/m4.key"
+              " ETCD_PEER_TLS_SECRET_FILE=/etc/etcdd/peer.secret ETCD_STANDBY=true"
+              " ETCD_INITIAL_CLUSTER=$voters,$standby | grep ^ETCD_ > /etc/default/etcdd")
+        m4.do("unset ${!ETCD_@}; systemctl start --no-block etcdd")
+        self.start_together(3 * self.below("A standby")[:1], voters)
+        etcdctl = "etcdctl --endpoints https://$ip:2379 --cacert m4.crt --cert m4.crt --key m4.key"
+        m4.insist(etcdctl + " put k v")
+        for m in voters:
+            m.end(by=signal.SIGKILL)
+        self.follow(self.below("With systemd"), m4)
+        m4.do(etcdctl + " get k | grep -x v")
+        m4.do('test -z "$(find /var/lib/etcdd ! -user etcdd)"')
 
 
 if __name__ == "__main__":

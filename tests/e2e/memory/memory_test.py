@@ -13,7 +13,7 @@ import api
 import memory_group
 from case import ClusterTest
 from http2_frames import PREFACE, WIDE_CONNECTION, WIDE_SETTINGS, grpc_request
-from http_pages import fetch
+from http_pages import fetch, metric
 from process_memory import MIB, anonymous_bytes, status_bytes
 
 VALUE_BYTES = 100_000
@@ -66,15 +66,18 @@ class MemoryTest(ClusterTest):
 
     def test_a_defragmentation_of_many_files(self):
         """Each snapshot makes a file of values, and each file has a value that is replaced."""
+        def disk_bytes():
+            return metric(fetch(self.running.port, "/metrics")[2], "etcdd_db_disk_bytes")
+
         limit = 192 * MIB
         self.running = self.member("--memory-limit-bytes", str(limit), "--snapshot-count", "4")
         client = self.client(self.running.start(), timeout_seconds=100)
         for number in range(4000):
             reply = client.put(b"key%d" % (number if number % 5 else 0), value(number, 0))
-        before = client.status().dbSize
+        before = disk_bytes()
         client.compact(reply.header.revision)
         client.Defragment(api.message("DefragmentRequest")(), timeout=100)
-        self.assertLess(client.status().dbSize, 0.9 * before)
+        self.assertLess(disk_bytes(), 0.9 * before)
         pid = self.running.process.pid
         self.assertLess(status_bytes(pid, "VmHWM") - status_bytes(pid, "RssFile"), limit)
 

@@ -72,7 +72,7 @@ class DisasterTest(backup_case.BackupTest):
                             if command.heading == "Restore a cluster from the archive"]
         pinned = re.search("other members with: (.*)", self.restore_and_start(machines[0], first))
         for m in machines[1:]:
-            self.restore_and_start(m, re.sub("--timeline .* REVISION", pinned[1], others))
+            self.restore_and_start(m, re.sub("--timeline .* MEMBERS", pinned[1], others))
         for m in machines:
             self.until(f"{m.name} has the key", lambda m=m: self.client(m).value(b"k") == b"v")
             self.assertTrue((m.folder / "volume/lost+found").is_dir())

@@ -145,7 +145,9 @@ class PackageTest(case.ClusterTest):
 
     def test_names_of_etcd_and_the_unit(self):
         self.apt("install /packages/etcdd.deb etcd-server")
+        self.on_machine("systemctl stop etcd && systemctl restart etcdd")
         self.apt("install /packages/etcd-is-etcdd.deb")
+        self.on_machine("systemctl is-active etcdd")
         self.on_machine("systemctl restart etcd && systemctl is-active etcdd")
         self.assertIn("etcdd Version", self.on_machine("etcd --version"))
         self.assertIn("etcdutl version", self.on_machine("etcdutl version"))

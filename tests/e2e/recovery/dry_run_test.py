@@ -4,10 +4,13 @@
 import datetime
 import os
 import pathlib
+import re
 import shutil
+import subprocess
 import unittest
 
 import api
+import backup_case
 import doctor_case
 import restore_case
 import s3_mock
@@ -33,6 +36,104 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
 
     def is_green(self, at):
         self.report_where(lambda said: "backup" not in str(doctor_case.names(said)), at)
+
+    def follow_remedy(self, at, name):
+        """Runs its commands in a shell, as printed. Returns their verbs."""
+        report = self.report_where(lambda said: name in doctor_case.names(said), at)
+        remedy = next(one["remedy"] for one in report["conditions"] if one["name"] == name)
+        commands = re.findall("`([^`]+)`", remedy)
+        variables = {"PATH": os.path.dirname(backup_case.utl_binary()), "TMPDIR": self.temporary}
+        for command in commands:
+            if "lost-writes" in command:  # it must not fall back to the default endpoint
+                self.assertIn(at.endpoint, command)
+            done = subprocess.run(command, shell=True, cwd=self.path(""), env=variables,
+                                  stdin=subprocess.DEVNULL, capture_output=True, check=False)
+            self.assertEqual(done.returncode, 0, done)
+        return [command.split()[2] for command in commands]
+
+    def in_bucket(self, *args):
+        """A bucket, and a member that is not started yet."""
+        store = s3_mock.S3Mock()
+        self.addCleanup(store.stop)
+        one = self.member("--backup-url", store.url(), *args)
+        one.environment.update(store.environment())
+        return store, one
+
+    def test_a_cluster_that_started_empty_is_led_to_its_real_backup(self):
+        key = pathlib.Path(self.path("the site's key"))
+        key.write_text("a" * 64, "ascii")
+        flags = ("--backup-key-file", str(key))
+        real = self.archiving(*flags)
+        self.put(real, b"precious")
+        real.terminate()
+        [old] = self.timelines()
+        empty = self.archiving(*flags)
+        self.assertEqual(self.follow_remedy(empty, "backup_not_restorable"), ["restore"])
+        self.assertIn("revision 2", self.tool("check", self.path(old["name"] + ".db")))
+        empty.terminate()
+        self.tool("backup", "restore", self.url, "--key-file", key, "--timeline", old["name"],
+                  "--data-dir", self.path("back"))
+        back = self.archiving(*flags, data_dir=self.path("back"))
+        self.assertEqual(self.follow_remedy(back, "backup_not_restorable"),
+                         ["restore", "delete-timeline"])
+        self.is_green(back)
+        self.assertEqual(self.keys(back), {b"precious"})
+
+    def test_an_archive_on_the_members_own_disk_is_reported(self):
+        one = self.archiving()
+        self.assertIn("same disk", str(self.is_silent(one)["member_notes"]))
+        self.assertEqual(self.doctor(one)["restore"]["answer"], "no")
+        inside = os.path.join(one.data_dir, "backup")
+        os.rename(self.archive, inside)
+        os.symlink(inside, self.archive)
+        self.assertIn("inside this member's", self.warns(one, "backup_not_restorable"))
+        self.assertEqual(self.doctor(one)["restore"]["answer"], "no")
+
+    def test_a_dry_run_downloads_only_headers(self):
+        store, one = self.in_bucket()
+        self.is_green(one.start())
+        requests = []
+        store.choose = requests.append
+        self.doctor(one)
+        ends = [int(each.headers["range"].split("-")[1]) for each in requests if each.kind == "get"]
+        self.assertLess(max(ends), 2000)
+
+    def test_a_disabled_kms_key_counts_only_if_a_backup_needs_it(self):
+        store, one = self.in_bucket()
+        store.versioned = True
+        self.is_green(one.start())
+        one.terminate()
+        disabled = ["/origin/", ".probe"]
+
+        def policy(request):
+            is_old = request.kind == "get" and any(part in request.key for part in disabled)
+            return s3_mock.error(400, "KMS.DisabledException") if is_old else None
+        store.choose = policy
+        self.put(one.start(), b"after")
+        self.is_green(one)
+        disabled.append("/base/")
+        self.assertIn("KMS key", self.warns(one, "backup_not_restorable"))
+
+    def test_a_failover_that_misses_only_an_election_leaves_no_gap(self):
+        cluster = self.cluster(3)
+        for one in cluster.members:
+            one.args = [*one.args, "--backup-url", self.url]
+        self.is_green(cluster.start().members)
+        survivor = next(one for one in cluster.members if backup_metric(one, "shipping"))
+        self.put(survivor, b"key")
+        survivor.terminate()
+        for one in cluster.members:
+            if one is not survivor:
+                one.terminate()
+        # It reaches the archive only after another restart.
+        os.rename(self.archive, self.path("away"))
+        survivor.args += ["--force-new-cluster", "--force-new-cluster-bump-amount=1000"]
+        survivor.start().terminate()
+        del survivor.args[-2:]
+        os.rename(self.path("away"), self.archive)
+        self.put(survivor.start(), b"later")
+        self.is_green(survivor)
+        self.assertEqual([timeline["gaps"] for timeline in self.timelines()], [[], []])
 
     def test_a_share_that_is_mounted_late_gets_all_writes(self):
         one = self.archiving()
@@ -121,7 +222,9 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
             one.terminate()
         stale.args += ["--force-new-cluster", "--force-new-cluster-bump-amount=1000"]
         self.assertIn("forced at revision 3,", self.warns(stale.start(), "backup_left_behind"))
-        self.tool("backup", "prune", self.url, "--accept-loss")
+        self.assertEqual(self.timelines()[-1]["gaps"], [])
+        self.assertEqual(self.follow_remedy(stale, "backup_left_behind"),
+                         ["lost-writes", "accept-loss"])
         self.is_green(stale)
 
     def test_a_restore_passes_an_empty_last_file_and_clears_the_corrupt_alarm(self):

@@ -191,22 +191,30 @@ class MixedChaosTest(MixedCase):
 
     @unittest.skipUnless(os.geteuid() == 0, "mounts file systems")
     def test_full_disks(self):
-        """A member ends when it cannot write, and goes on once there is room."""
+        """etcd ends when it cannot write, and etcdd waits. Both go on once there is space."""
         self.ended = {"etcd": 0, "etcdd": 0}
         cluster, load = self.chaos(3, *ETCD_FLAGS, kind=self.on_small_disk(kind_of(self.release)))
 
         def trouble(members, to_the_end=False):
             victim = self.rng.choice(members)
             free_kib = 0 if to_the_end else self.rng.choice([0, 0, 64, 1024])
+
+            def waits():
+                return sum(map(victim.log_text().count, ("disk is full;", "waits for free disk")))
+            before = waits()
             ballast = small_disk.fill(victim.data_dir, free_kib)
             enough = math.inf if to_the_end else load.acknowledged() + _WRITES_ON_FULL_DISK
             self.until("the disk is noticed", lambda: victim.process.poll() is not None or
-                       load.acknowledged() > enough, seconds=200)
+                       waits() > before or load.acknowledged() > enough, seconds=200)
             os.remove(ballast)
             if victim.process.poll() is not None:
                 self.assertIn("no space left", victim.log_text().lower())
-                self.ended["etcdd" if victim.program == member.etcdd_binary() else "etcd"] += 1
+                self.assertNotEqual(victim.program, member.etcdd_binary())
+                self.ended["etcd"] += 1
                 self.back_again(victim)
+            elif waits() > before:
+                self.ended["etcdd"] += 1
+                self.until("a read", lambda: self.clients[victim].get(b"none"))
             load.progress(20)
         for kind, args in (member.Member, OURS), (kind_of(self.release), ETCD_FLAGS):
             for old in list(cluster.members)[:_CHANGES]:

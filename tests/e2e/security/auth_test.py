@@ -43,6 +43,17 @@ class AuthTest(ProcessesTest):
     def put(self, client, key, metadata=None):
         return client.Put(api.PutRequest(key=key, value=b"v"), timeout=20, metadata=metadata)
 
+    def test_no_name_breaks_the_snapshot(self):
+        client = self.client(self.member(*_FAST).start())
+        for add, request in ((client.RoleAdd, api.message("AuthRoleAddRequest")),
+                             (client.UserAdd, UserAddRequest)):
+            add(request(name="n" * 32768), timeout=20)
+            with self.assertRaises(grpc.RpcError) as refused:
+                add(request(name="n" * 32769), timeout=20)
+            self.assertIn("use at most 32768 bytes", refused.exception.details())
+        pieces = client.Snapshot(api.message("SnapshotRequest")(), timeout=20)
+        self.assertIn(b"n" * 32768, b"".join(piece.blob for piece in pieces))
+
     def test_many_logins_of_one_user_at_once(self):
         client = self.client(self.member("--bcrypt-cost", "8").start())
         turn_on(client)

@@ -18,6 +18,7 @@ _FILES = {
     f"\n{_SECRET}\n": f"\n{_SECRET}",
     f"{_SECRET} \n": f"{_SECRET} ",
     f"{_SECRET}\n\t\n": f"{_SECRET}\n\t",
+    f"-----\n{_SECRET}\n": f"-----\n{_SECRET}",
 }
 
 
@@ -41,6 +42,16 @@ class SecretsTest(case.MemberTest):
                     self.assertEqual(f"{source}: the secret includes" in log, secret != _SECRET)
                 self.assertEqual("the JWT secret includes" in log, text != _SECRET)
                 self.assertNotIn(_SECRET, log)
+
+    def test_each_weak_secret_works_and_gets_a_warning(self):
+        for secret, warnings in ("-" * 40, 4), ("6f1c0a9e4b7d2385c1e09f7a3b5d8246", 0):
+            m = self.with_file(secret.encode())
+            os.mkdir(f"{m.scratch}/store")
+            m.args += [f"--backup-url=file://{m.scratch}/store",
+                       f"--backup-key-file={m.scratch}/secret"]
+            logins.log_in(self.client(m.start()), "root", secret)
+            self.assertEqual(m.log_text().count("is a weak secret"), warnings)
+            self.assertNotIn(secret, m.log_text())
 
     def test_a_password_that_cannot_work_as_it_is_saved_is_trimmed(self):
         for password, encoding in ((_SECRET, "utf-16-le"), (_SECRET, "utf-16-be"),

@@ -22,7 +22,8 @@ from chaos_case import STEADY_TICKS
 REQUESTS = 20
 # Debian's gRPC can overwrite the errno of connect() before it reads it (grpc/grpc#35064). No server
 # can make connect() fail in this way.
-CLIENT_FAULT = re.compile(r"failed to connect to all addresses; .*:\d+: Invalid argument")
+CLIENT_FAULT = re.compile(r"failed to connect to all addresses; .*:\d+: "
+                          r"(Invalid argument|No such file or directory)")
 
 
 def read(path):

@@ -1,5 +1,7 @@
 """Three members on small disks and with little memory, and what happens to them over the years."""
 
+import collections
+import concurrent.futures
 import contextlib
 import dataclasses
 import os
@@ -7,11 +9,13 @@ import random
 import shutil
 import time
 from pathlib import Path
+from typing import Iterable, Iterator
 
 import grpc
 
 import api
 import http_pages
+import member
 import memory_group
 import process_memory
 import small_disk
@@ -19,6 +23,9 @@ from doctor_case import DoctorCase
 from loop_disk import LoopDisk
 
 MIB = 1 << 20
+_OUTSTANDING_TXNS = 12
+_TXN_BYTES = 256 << 10
+_BUSY_ERRORS = ("request timed out", "too many requests")
 pb = api.package("etcdserverpb")
 
 
@@ -26,8 +33,8 @@ pb = api.package("etcdserverpb")
 class Load:
     key_bytes: int
     value_bytes: int
-    compressible: bool = False
-    share: float = 0.7  # of the quota that the keys take
+    compression: float = 1  # a value has so many times as many bytes as its random part
+    share: float = 0.7  # of the quota that the keys take before compression
     hot: float = 1.0  # the share of the keys that change
 
 
@@ -41,16 +48,32 @@ def database_files(of):
     return sizes
 
 
+def database_bytes(of: member.Member) -> int:
+    return sum(database_files(of).values())
+
+
+def _transactions(pairs: Iterable[tuple], lease: int) -> Iterator:
+    txn, size = pb.TxnRequest(), 0
+    for key, value in pairs:
+        put = txn.success.add().request_put
+        put.key, put.value, put.lease = key, value, lease
+        size += len(key) + len(value)
+        if size > _TXN_BYTES or len(txn.success) == 128:
+            yield txn
+            txn, size = pb.TxnRequest(), 0
+    yield txn
+
+
 class AgeingCase(DoctorCase):
     """Every request must succeed, unless a method says otherwise."""
 
     maxDiff = None
 
-    def begin(self, load, quota, memory, seed=0, size=3, flags=()):
+    def begin(self, load, quota, memory, seed=0, size=3, flags=(), speed=None):
         self.load, self.quota, self.memory, self.rng = load, quota, memory, random.Random(seed)
         self.groups, places = [], []
         for number in range(size):
-            disk = LoopDisk(self, 3 * quota + 1024 * MIB)  # as docs/operations.md says
+            disk = LoopDisk(self, 3 * quota + 1024 * MIB, speed=speed)  # as docs/operations.md says
             try:
                 group = memory_group.MemoryGroup(f"etcdd-ageing-{number}", memory)
             except memory_group.GroupError as error:
@@ -79,7 +102,7 @@ class AgeingCase(DoctorCase):
 
     def value(self):
         size = self.load.value_bytes
-        return self.rng.randbytes(size // 8 if self.load.compressible else size).ljust(size, b".")
+        return self.rng.randbytes(int(size / self.load.compression)).ljust(size, b".")
 
     def patiently(self, call, *args, **fields):
         """Repeats a call that a busy machine has made time out."""
@@ -94,15 +117,28 @@ class AgeingCase(DoctorCase):
         return call(*args, **fields)
 
     def write(self, pairs, lease=0):
-        txn, size = pb.TxnRequest(), 0
-        for key, value in pairs:
-            put = txn.success.add().request_put
-            put.key, put.value, put.lease = key, value, lease
-            size += len(key) + len(value)
-            if size > MIB // 4 or len(txn.success) == 128:
-                self.patiently(self.kv.Txn, txn, timeout=60)
-                txn, size = pb.TxnRequest(), 0
-        self.patiently(self.kv.Txn, txn, timeout=60)
+        for txn in _transactions(pairs, lease):
+            self.patiently(self.kv.Txn, txn, timeout=60)
+
+    def write_at_once(self, pairs: Iterable[tuple]) -> None:
+        """Keeps the disk busy. A member that slows its writers may let some of them time out."""
+        calls = collections.deque()
+
+        def await_oldest() -> None:
+            error = calls.popleft().exception()
+            if error and not any(text in error.details() for text in _BUSY_ERRORS):
+                raise error
+
+        for txn in _transactions(pairs, lease=0):
+            calls.append(self.kv.Txn.future(txn, timeout=60))
+            if len(calls) == _OUTSTANDING_TXNS:
+                await_oldest()
+        while calls:
+            await_oldest()
+
+    def size(self) -> int:
+        """The largest size that a member counts against its quota."""
+        return max(self.clients[m].status().dbSizeInUse for m in self.members)
 
     def delete(self, prefix, compacts=False):
         """In portions, which fit a member's memory."""
@@ -132,6 +168,37 @@ class AgeingCase(DoctorCase):
             chosen = self.rng.sample(hot, max(1, len(self.keys) // 20))
             self.write((key, self.value()) for key in chosen)
             self.compact()
+
+    def overwrite_at_disk_speed(self, round_bytes: int, rounds: int, seconds: float = 0) -> int:
+        """Compacts each round during the next, so the history has two rounds at most. Runs for
+        `rounds` and for `seconds` at least. Returns the most bytes that a member's files took."""
+        count = max(1, min(len(self.keys), round_bytes // self.pair_bytes))
+        over, peak_bytes, compaction = member.deadline(seconds), 0, None
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:
+            while (rounds := rounds - 1) >= 0 or not over():
+                revision = self.kv.status().header.revision
+                self.write_at_once((key, self.value()) for key in self.rng.sample(self.keys, count))
+                self.assertGreater(self.kv.status().header.revision, revision, "no put succeeded")
+                if compaction:
+                    compaction.result()
+                compaction = thread.submit(self.compact)
+                peak_bytes = max(peak_bytes, *map(database_bytes, self.members))
+                self.assertLessEqual(peak_bytes, self.files_bytes_max(), "the files are too large")
+            compaction.result()
+        return peak_bytes
+
+    def full_store_is_overwritten(self, fill: float, rounds: int) -> None:
+        """Random values first fill the store to this share of the quota, after compression."""
+        wanted = min(int(fill * self.quota), self.quota - 4 * self.pair_bytes)
+        self.compact()
+        self.same_hashes(self.members)
+        while (count := (wanted - self.size()) // 21_000) > 0:
+            self.write((self.name(b"/fill/", 20), self.rng.randbytes(20_000)) for _ in range(count))
+            self.same_hashes(self.members)
+        self.overwrite_at_disk_speed((self.quota - self.size()) // 4, rounds)
+        self.assertEqual(list(self.patiently(self.kv.alarm).alarms), [])
+        self.delete(b"/fill/")
+        self.compact()
 
     def leases_end(self):
         for _ in range(10):
@@ -203,12 +270,12 @@ class AgeingCase(DoctorCase):
             self.patiently(self.kv.txn, [pb.RequestOp(request_delete_range={"key": key})
                                          for key in keys[at:at + step]])
 
-    def member_is_away(self, rounds=3, keys=2000):
+    def member_is_away(self, rounds=3, keys=None):
         """It crashes, and misses keys that come and go. Returns that member."""
         away = self.rng.choice(self.others)
         self.same_hashes(self.members)
         away.kill()
-        self.keys_come_and_go(rounds, keys)
+        self.keys_come_and_go(rounds, keys or min(2000, self.quota // 16_000))
         away.start()
         self.assertEqual([text for text in away.messages() if "no memory" in text], [])
         return away
@@ -221,6 +288,19 @@ class AgeingCase(DoctorCase):
 
     # --- What must hold
 
+    def index_bytes_max(self) -> int:
+        """The stored index has the names of the keys too."""
+        return 3 * len(self.keys) * (self.load.key_bytes + 100)
+
+    def files_bytes_max(self) -> int:
+        """At any time. Beside the garbage, the files hold the output of a running cleanup step."""
+        return max(2 * self.quota, self.quota + 96 * MIB) + self.index_bytes_max()
+
+    def await_cleanup(self, of: member.Member, live_bytes: int) -> None:
+        """An idle member keeps about as much garbage as live data, at most."""
+        bytes_max = 2 * live_bytes + self.index_bytes_max() + 8 * MIB
+        self.until(f"files of {bytes_max} bytes at most", lambda: database_bytes(of) <= bytes_max)
+
     def check(self):
         for m, group in zip(self.members, self.groups):
             self.assertEqual(group.kills(), 0, m.name)
@@ -228,14 +308,10 @@ class AgeingCase(DoctorCase):
         self.assertEqual(list(self.patiently(self.kv.alarm).alarms), [])
         kept = self.patiently(self.kv.get, b"/kept/", range_end=b"/kept0", count_only=True)
         self.assertEqual(kept.count, len(self.keys))
-        # The stored index has the names of the keys too.
-        names = len(self.keys) * (self.load.key_bytes + 100)
-        bytes_max = min(self.quota, 3 * len(self.keys) * self.pair_bytes) + 3 * names + 8 * MIB
         for m in self.members:
             self.until("a size below etcd's alert",
                        lambda: self.clients[m].status().dbSize < 0.95 * self.quota)
-            self.until(f"files of {bytes_max} bytes at most",
-                       lambda: sum(database_files(m).values()) <= bytes_max)
+            self.await_cleanup(m, len(self.keys) * self.pair_bytes)
             for path, size in database_files(m).items():
                 self.assertFalse(path.name.startswith("MANIFEST") and size > 2 * MIB, path)
 

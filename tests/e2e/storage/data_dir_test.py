@@ -1,4 +1,4 @@
-"""Data directories that are damaged, incomplete, foreign, full or not ours to write.
+"""Data directories that are damaged, incomplete, foreign or not ours to write.
 
 A start that is refused must say why, end with exit code 1, and leave the member's files as they
 were: after the damage is undone the member starts and has everything.
@@ -6,15 +6,10 @@ were: after the damage is undone the member starts and has everything.
 
 import os
 import shutil
-import subprocess
-import time
 import unittest
-
-import grpc
 
 import api
 import member
-import small_disk
 import wal_file
 from case import MemberTest
 from directories import IS_ROOT, NOBODY, digest
@@ -382,114 +377,6 @@ class PermissionTest(DataDirTest):
                 self.assertIn("ermission denied", error)
         mine.start()
         self.assert_filled(mine, 5)
-
-
-@unittest.skipUnless(IS_ROOT, "mounts a file system")
-class FullDiskTest(DataDirTest):
-
-    def mounted(self, megabytes):
-        """A member whose data directory lies on a file system of this size."""
-        m = self.member()
-        if not small_disk.mount(m.data_dir, megabytes):
-            self.skipTest("mount is not allowed here")
-        self.addCleanup(self._unmount, m)
-        return m
-
-    def _unmount(self, m):
-        if m.process is not None and m.process.poll() is None:
-            m.kill()
-        small_disk.unmount(m.data_dir)
-
-    def test_no_space_at_the_first_start(self):
-        m = self.mounted(8)
-        self.assertEqual(m.run_to_end(), 1, m.log_text())
-        self.assertIn("No space left on device", m.log()[-1]["error"])
-        subprocess.run(["mount", "-o", "remount,size=512m", m.data_dir], check=True)
-        m.start()
-        self.fill(m)
-
-    def test_little_space_at_a_restart(self):
-        """A start says what it lacks, or serves; with more space nothing is missing."""
-        m = self.mounted(512)
-        m.start()
-        self.fill(m)
-        self.assertEqual(m.terminate(), 0)
-        for free_kib in 0, 8, 24, 500, 2000, 4000, 5000, 8000, 16000, 30000, 64000:
-            with self.subTest(free_kib=free_kib):
-                ballast = small_disk.fill(m.data_dir, free_kib)
-                m.launch()
-                over = member.deadline()
-                while m.alive() and m.ready not in m.messages():
-                    self.assertFalse(over(), m.log_text())
-                    time.sleep(0.02)
-                try:
-                    code = m.wait(3)
-                except subprocess.TimeoutExpired:
-                    self.assert_filled(m)
-                    m.kill()
-                else:
-                    self.assertEqual(code, 1, m.log_text())
-                    self.assertIn("No space left on device", m.log()[-1]["error"])
-                os.remove(ballast)
-        m.start()
-        self.assert_filled(m)
-
-    def test_space_runs_out_at_any_write(self):
-        """Whichever file meets the end of the space (the log, its next segment, a snapshot, the
-        storage, the index), the member says so and ends, and nothing acknowledged is missing."""
-        m = self.mounted(1000)
-        m.args += ["--snapshot-count", "100"]
-        m.start()
-        acknowledged = []
-        for free_kib in 0, 12, 300, 1000, 3000, 9000, 20000, 40000, 64000:
-            with self.subTest(free_kib=free_kib):
-                ballast = small_disk.fill(m.data_dir, free_kib)
-                with api.Client(m.endpoint) as client:
-                    try:
-                        for number in range(20000):
-                            value = f"{free_kib} {number} ".encode()
-                            client.put(value, value + os.urandom(10000))
-                            acknowledged.append(value)
-                            if number % 500 == 499:
-                                client.compact(client.put(b"k", b"").header.revision)
-                    except grpc.RpcError as error:
-                        self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE, error)
-                self.assertEqual(m.wait(), 1, m.log_text())
-                self.assertIn("No space left on device",
-                              " ".join(line.get("error", "") for line in m.errors()), m.log_text())
-                os.remove(ballast)
-                m.start()
-                with api.Client(m.endpoint) as client:
-                    for key in acknowledged:
-                        self.assertEqual(client.value(key)[:len(key)], key)
-                    client.delete(b"\0", range_end=b"\0")
-                    client.compact(client.put(b"k", b"").header.revision)
-                acknowledged.clear()
-
-    def test_disk_fills_up_while_running(self):
-        """The member stops at once, and with more space goes on with all it had acknowledged."""
-        m = self.mounted(160)
-        m.start()
-        acknowledged = 0
-        with api.Client(m.endpoint) as client:
-            try:
-                while acknowledged < 1000:
-                    client.put(f"big{acknowledged:04}".encode(),
-                               str(acknowledged).encode() + os.urandom(1 << 20))
-                    acknowledged += 1
-            except grpc.RpcError as error:
-                self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE, error)
-        self.assertGreater(acknowledged, 5)
-        self.assertEqual(m.wait(), 1)
-        self.assertIn("No space left on device",
-                      " ".join(line.get("error", "") for line in m.errors()), m.log_text())
-        subprocess.run(["mount", "-o", "remount,size=2000m", m.data_dir], check=True)
-        m.start()
-        with api.Client(m.endpoint) as client:
-            for i in range(acknowledged):
-                value = client.value(f"big{i:04}".encode())
-                self.assertEqual(value[:-(1 << 20)], str(i).encode())
-            client.put(b"k", b"v")
 
 
 if __name__ == "__main__":

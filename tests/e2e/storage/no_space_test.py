@@ -8,6 +8,7 @@ import grpc
 import api
 import backup_case
 import case
+import http_pages
 import released
 
 QUOTA = 8 << 20
@@ -50,13 +51,20 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
 
         second.compact(second.get(b"k").header.revision, physical=False)
         self.assert_code(grpc.StatusCode.DEADLINE_EXCEEDED, "", self.defragment, third, 0.01)
-        for client in (third, small, second):
+        for m, client in reversed(self.clients.items()):
             self.defragment(client)
             self.assertLess(client.status().dbSize, QUOTA / 4)
+            page = http_pages.fetch(m.port, "/metrics")[-1]
+            self.assertLess(http_pages.metric(page, "etcdd_db_disk_bytes"), QUOTA / 4)
         full, = self.alarms(small)
         small.alarm(DEACTIVATE, full, NOSPACE)
         small.put(b"k", b"v")
         self.no_errors(cluster)
+
+    def test_puts_through_another_member_raise_it(self):
+        small, second, _ = self.run_cluster(self.one_small_of_three())
+        self.fill(second)
+        self.assertEqual(self.alarms(second), {small.status().header.member_id})
 
     def test_automatic_compaction_ends_it(self):
         client = self.client(self.member("--quota-backend-bytes", str(QUOTA), "--unsafe-no-fsync",

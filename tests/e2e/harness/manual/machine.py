@@ -87,6 +87,8 @@ class Machine:
                  "MACHINES": str(scratch()), "PYTHONDONTWRITEBYTECODE": "1",
                  "AWS_EC2_METADATA_DISABLED": "true"})
         self.do(f"hostname {name} && ip link set lo up")
+        # No outgoing connection of this namespace may take a port that a page uses later.
+        self.do("echo 42379-42381,52379-52381 > /proc/sys/net/ipv4/ip_local_reserved_ports")
         self._network = os.readlink(f"/proc/{self._shell.pid}/ns/net")
         (scratch() / f"{name}.pid").write_text(str(self._shell.pid))
         cable = f"to{self._shell.pid}"

@@ -1,0 +1,253 @@
+#!/usr/bin/env python3
+"""`etcddutl failover` and --force-new-cluster: refusals, rivals, and a crash at each write.
+
+`--slow` tries every kind of fault at every place of the disk, and not a sample.
+"""
+
+import glob
+import json
+import os
+import pathlib
+import random
+import shutil
+import sys
+import unittest
+
+import faulty_disk
+import released
+from archive_case import backup_metric
+from auto_case import AutoCase, file_of, kill, launch, page, side_by_side, wipe
+from directories import digest
+from doctor_case import utl
+
+SLOW = "--slow" in sys.argv
+BUMP = 1_000_000_000
+_DECISIVE = ("sync", "rename")
+GIVEN_UP = "has given up its failover"
+
+
+class FailoverCase(AutoCase):
+    def site(self, standbys, has_archive=False):
+        """One voter and its standbys, not started."""
+        members = self.planned(1 + standbys)
+        for m in members[1:]:
+            m.args.append("--standby")
+        for m in members if has_archive else ():
+            m.args += ["--backup-url", f"file://{members[0].scratch}/archive"]
+        return members
+
+    def revision(self, m):
+        return self.ask(m, lambda client: client.status()).header.revision
+
+    def write(self, voter, *standbys):
+        """Returns the revision, once the standbys have it."""
+        revision = self.ask(voter, lambda client: client.put(b"k", b"v")).header.revision
+        self.eventually("the write", lambda: all(self.revision(m) == revision for m in standbys))
+        return revision
+
+    def await_archived(self, leader, revision):
+        self.eventually(f"a base backup, and revision {revision} in the archive", lambda: (
+            backup_metric(leader, "revision") >= revision
+            and backup_metric(leader, "restorable_from_timestamp_seconds")))
+
+    def fail_over(self, m, *flags, code=0):
+        done = utl("failover", *flags, "--", *m.command()[1:])
+        self.assertEqual(done.returncode, code, done)
+        return done.stdout + done.stderr
+
+    def assert_refused(self, m, reason):
+        files = digest(m.data_dir)
+        self.assertIn(reason, self.fail_over(m, code=1))
+        self.assertEqual(digest(m.data_dir), files)
+
+    def assert_serves_alone(self, m, revision):
+        self.assert_whole([m])
+        self.assertEqual(self.revision(m), revision)
+
+
+class CommandTest(FailoverCase):
+    def test_it_asks_the_peers_and_the_archive(self):
+        voter, stale, fresh = self.found(self.site(2, has_archive=True))
+        had = self.write(voter, stale, fresh)
+        self.assertIn("stop the member first", self.fail_over(stale, code=1))
+        stale.kill()
+        self.assert_refused(stale, "a quorum of its cluster runs")
+        self.await_archived(voter, self.write(voter, fresh))
+        wipe(voter)
+        self.assertIn("holds no member", self.fail_over(voter, code=1))
+        voter.launch()
+
+        files = digest(stale.data_dir)
+        self.assertIn(f"most writes: {fresh.name}", self.fail_over(stale, "--dry-run"))
+        self.assertEqual(digest(stale.data_dir), files)
+        kill(voter, fresh)
+        said = self.fail_over(stale)
+        self.assertIn("most writes: the archive", said)
+        self.assertIn(f"last revision: {had}\n", said)
+        self.assert_serves_alone(stale.launch(), had + BUMP)
+        self.assert_refused(fresh, "belongs to a newer cluster")
+
+        self.await_archived(stale, had + BUMP)
+        stale.kill()
+        self.assertIn("has failed over already", self.fail_over(stale))
+        self.assert_refused(fresh, "the archive shows a newer cluster")
+        self.assertIn("would become", self.fail_over(fresh, "--ignore-archive", "--dry-run"))
+
+    def test_of_two_stopped_members_that_have_failed_over_one_serves(self):
+        voter, first, second = members = self.found(self.site(2))
+        had = self.write(*members)
+        kill(*members)
+        for m in first, second:
+            self.fail_over(m)
+        self.assert_serves_alone(first.launch(), had + BUMP)
+        self.assert_waits(second.launch(), GIVEN_UP)
+        kill(first, second)
+        self.assert_waits(second.launch(), GIVEN_UP)
+        second.kill()
+        self.fail_over(second)
+        self.assert_serves_alone(second.launch(), had + BUMP)
+
+    def test_a_standby_that_was_killed_before_it_recorded_its_start_fails_over(self):
+        _, standby = members = self.found(self.site(1))
+        had = self.write(*members)
+        kill(*members)
+        pathlib.Path(standby.data_dir, "member/snap/etcdd.owner").unlink(missing_ok=True)
+        self.fail_over(standby)
+        self.assert_serves_alone(standby.launch(), had + BUMP)
+
+    def test_a_quorum_that_returns_before_the_first_start_stays(self):
+        voter, standby = members = self.found(self.site(1))
+        self.write(*members)
+        kill(*members)
+        self.fail_over(standby)
+        revision = self.write(voter.start())
+        self.assert_waits(standby.launch(), GIVEN_UP)
+        self.assertEqual(self.write(voter), revision + 1)
+
+    def test_a_survivor_without_auto_fails_over_from_its_file_and_1_1_0_starts_on_it(self):
+        _, m = members = self.found(self.planned(2, state="new"))
+        had = self.write(*members)
+        kill(*members)
+        settings = file_of(m, "settings", f"ETCD_NAME={m.name}\nETCD_DATA_DIR={m.data_dir}\n"
+                                          f"ETCD_LISTEN_PEER_URLS={m.peer_url}\n")
+        done = utl("failover", "--env-file", settings, "--bump-revision=1000")
+        self.assertEqual(done.returncode, 0, done)
+        for m.program in released.program("af3e69cc"), m.program:
+            self.assert_serves_alone(m.launch(), had + 1000)
+            m.kill()
+
+    def test_a_damaged_database_can_be_repaired_after_the_refusal(self):
+        voter, m = members = self.found(self.site(1))
+        self.ask(voter, lambda client: client.put(b"large", os.urandom(500_000)))
+        had = self.write(*members)
+        m.terminate()
+        wipe(voter)
+        voter.launch()
+        path = max(glob.glob(m.backend_dir() + "/*.sst") + glob.glob(m.backend_dir() + "/*.blob"),
+                   key=os.path.getsize)
+        with open(path, "r+b") as file:
+            file.seek(250_000)
+            file.write(b"damage")
+        self.assertIn("files are damaged", self.fail_over(m, code=1))
+        m.launch()
+        self.eventually("the repair", lambda: self.revision(m) == had)
+        m.kill()
+        self.fail_over(m)
+        self.assert_serves_alone(m.launch(), had + BUMP)
+
+
+class FlagTest(FailoverCase):
+    def test_a_flag_that_1_1_0_has_obeyed_is_left_over(self):
+        voter, m = members = self.found(self.site(1))
+        self.write(*members)
+        self.eventually("the file without which 1.1.0 does not force a standby",
+                        lambda: os.path.exists(f"{m.data_dir}/member/snap/etcdd.owner"))
+        m.kill()
+        wipe(voter)
+        m.program = released.program("af3e69cc")
+        m.args.append("--force-new-cluster")
+        launch(m, voter)
+        ids = self.assert_whole(members)
+        kill(*members)
+        m.program = voter.program
+        m.launch().wait_for_log("ignored --force-new-cluster; remove the flag")
+        launch(voter)
+        self.assertEqual(self.assert_whole(members), ids)
+
+    def test_a_leftover_flag_does_not_count_after_a_restore(self):
+        m, = members = self.site(0, has_archive=True)
+        m.args.append("--force-new-cluster")
+        had = self.write(*self.found(members))
+        self.await_archived(m, had)
+        restore = ("backup", "restore", f"file://{m.scratch}/archive", "--set-aside-old-data",
+                   "--name", m.name, "--data-dir", m.data_dir, "--initial-advertise-peer-urls",
+                   m.peer_url, "--initial-cluster", f"{m.name}={m.peer_url}")
+        m.kill()
+        done = utl(*restore)
+        self.assertEqual(done.returncode, 0, done)
+        self.await_ready(m.launch())
+        self.assertIn("the flag is left over", m.log_text())
+
+    def test_a_voters_flag_counts_at_one_start(self):
+        other, m = members = self.found(self.planned(2))
+        ids = self.assert_whole(members)
+        m.kill()
+        m.args.append("--force-new-cluster")
+        self.await_ready(m.launch())
+        kill(*members)
+        ignored = m.launch().wait_for_log("ignored --force-new-cluster; remove the flag")
+        self.assertIn("left over", ignored["error"])
+        launch(other)
+        self.assertEqual(self.assert_whole(members), ids)
+
+    def test_after_a_crash_the_directory_has_forcing_and_bump_or_neither(self):
+        _, m = members = self.planned(2, state="new")
+        disk = faulty_disk.FaultyDisk(m)
+        had = self.write(*self.found(members))
+        kill(*members)
+        saved = shutil.copytree(m.data_dir, f"{m.scratch}/saved")
+        usual = m.args
+        m.args = forced = [*usual, "--force-new-cluster", f"--force-new-cluster-bump-amount={BUMP}"]
+        disk.launch(None)
+        m.wait_for_log(m.ready)
+        m.kill()
+        faults = [faulty_disk.Fault(kind, site, call)
+                  for site, calls in sorted(disk.sites().items()) if site.startswith(_DECISIVE)
+                  for call in range(1, calls + 1) for kind in faulty_disk.CRASHES]
+        at_record = [one for one in faults if one.kind == faulty_disk.POWER
+                     and one.site.startswith("rename") and "failover" in one.site]
+
+        def has_applied_both():
+            status = self.ask(m, lambda client: client.status())
+            return (status.raftAppliedIndex == status.raftIndex
+                    and len(json.loads(page(m.peer_url + "/members")[1])) == 2)
+
+        outcomes = set()
+        for fault in faults if SLOW else at_record + random.sample(faults, 4):
+            disk.restore_power()
+            shutil.rmtree(m.data_dir)
+            shutil.copytree(saved, m.data_dir)
+            m.args = forced
+            disk.launch(fault)
+            self.eventually("the crash", lambda: not m.alive() or m.ready in m.log_text())
+            kill(m)
+            disk.restore_power()
+            m.args = usual
+            m.launch().wait_for_log("serving peer traffic")
+            is_bumped = self.revision(m) > had
+            outcomes.add(is_bumped)
+            if is_bumped:
+                self.assert_serves_alone(m, had + BUMP)
+            else:
+                self.eventually(f"both members after {fault}", has_applied_both)
+                self.assertFalse(os.path.exists(f"{m.data_dir}/member/snap/etcdd.failover"), fault)
+            m.kill()
+        self.assertEqual(outcomes, {False, True})
+
+
+def load_tests(loader, *_):
+    return side_by_side(loader, CommandTest, FlagTest)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=[word for word in sys.argv if word != "--slow"])

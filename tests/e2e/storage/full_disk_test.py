@@ -1,0 +1,166 @@
+"""A full disk: puts are refused, the process stays, and the member goes on once there is space."""
+
+import concurrent.futures
+import contextlib
+import os
+import subprocess
+import unittest
+
+import grpc
+
+import http_pages
+import small_disk
+from directories import IS_ROOT
+from doctor_case import DoctorCase, SideBySide, names
+
+WAITS = "this member waits for free disk space"
+FULL = "the disk is full; this member refuses puts until it has free space"
+
+
+@unittest.skipUnless(IS_ROOT, "mounts file systems")
+class FullDiskTest(DoctorCase):
+
+    def mount(self, directory, megabytes):
+        if not small_disk.mount(directory, megabytes):
+            self.skipTest("mount is not allowed here")
+        self.addCleanup(subprocess.run, ["umount", "--lazy", directory], check=True)
+
+    def enlarge(self, directory):
+        subprocess.run(["mount", "-o", "remount,size=2g", directory], check=True)
+
+    def put_until_refused(self, client, value_bytes, key_bytes=8):
+        """Returns the number of acknowledged puts, all to new keys."""
+        def write(_):
+            count, value = 0, os.urandom(value_bytes)
+            with self.assertRaisesRegex(grpc.RpcError, "database space exceeded"):
+                while True:
+                    client.put(b"k" + os.urandom(key_bytes), value)
+                    count += 1
+            return count
+        with concurrent.futures.ThreadPoolExecutor(16) as writers:
+            return sum(writers.map(write, range(16)))
+
+    def count(self, client):
+        return client.get(b"k", range_end=b"l", count_only=True).count
+
+    def test_fast_writers_are_refused_and_a_delete_frees_space(self):
+        m = self.member()
+        self.mount(m.data_dir, 250)
+        client = self.client(m.start())
+        taken = self.put_until_refused(client, 1 << 20)
+        self.assertGreater(taken, 90)
+        self.assertEqual(self.count(client), taken)
+        self.report_where(lambda report: names(report)[:2] == ["disk_full", "nospace_alarm"], m)
+        self.assertIn("etcdd_disk_full 1\n", http_pages.fetch(m.port, "/metrics")[-1])
+        client.compact(client.delete(b"k", range_end=b"l").header.revision)
+        self.until("a put", lambda: client.put(b"k", b"v"))
+        self.assertEqual(m.errors(), [])
+
+    def test_a_delete_of_long_keys_fits_on_the_full_disk(self):
+        m = self.member()
+        self.mount(m.data_dir, 250)
+        client = self.client(m.start())
+        self.put_until_refused(client, 0, key_bytes=20_000)
+        client.compact(client.delete(b"k", range_end=b"l").header.revision)
+        self.until("a put", lambda: client.put(b"k", b"v"))
+        self.assertEqual(m.errors(), [])
+
+    def test_equal_disks_fill_and_a_delete_frees_all(self):
+        cluster = self.cluster(3)
+        for m in cluster.members:
+            self.mount(m.data_dir, 250)
+        clients = [self.client(m) for m in cluster.start().members]
+        client = clients[0]
+
+        def is_alarm_raised():
+            with contextlib.suppress(AssertionError):  # a put times out if the leader changes
+                self.put_until_refused(self.client(self.leader_of(cluster)), 1 << 20)
+            return client.alarm().alarms
+        self.clients = dict(zip(cluster.members, clients))
+        self.until("the alarm", is_alarm_raised)
+        deleted = self.until("the delete", lambda: client.delete(b"k", range_end=b"l"))
+        client.compact(deleted.header.revision)
+        for each in clients:
+            self.until("a put", lambda: each.put(b"k", b"v"))
+        self.no_errors(cluster)
+
+    def test_a_separate_wal_disk(self):
+        m = self.member()
+        disk = os.path.join(m.scratch, "disk")
+        self.mount(disk, 40)
+        m.args += ["--wal-dir", os.path.join(disk, "wal")]
+        client = self.client(m.start())
+        self.put_until_refused(client, 100_000)
+        self.assertIn("WAL", m.wait_for_log(FULL)["error"])
+        self.enlarge(disk)
+        self.until("a put", lambda: client.put(b"k", b"v"))
+        self.assertEqual(m.errors(), [])
+
+    def test_a_start_without_a_free_byte(self):
+        m = self.member()
+        self.mount(m.data_dir, 200)
+        client = self.client(m.start())
+        for number, stop in enumerate([m.kill, m.terminate]):
+            client.put(b"k%d" % number, os.urandom(1 << 20))
+            stop()
+            ballast = small_disk.fill(m.data_dir, 0)
+            m.start()
+            self.assertEqual(self.count(client), number + 1)
+            os.remove(ballast)
+            m.terminate()
+            m.start()
+
+    def test_a_first_start_waits_for_space(self):
+        m = self.member()
+        self.mount(m.data_dir, 8)
+        small_disk.fill(m.data_dir, 0)
+        self.assertIn("No space left on device", m.launch().wait_for_log(WAITS)["error"])
+        self.assertEqual(m.terminate(), 0)
+        self.report_where(lambda report: WAITS in str(report), m.launch())
+        self.enlarge(m.data_dir)
+        m.wait_for_log(m.ready)
+        self.client(m).put(b"k", b"v")
+
+    def test_a_member_comes_back_after_a_failed_flush(self):
+        m = self.member("--snapshot-count=30")
+        m.args += ["--wal-dir", os.path.join(m.scratch, "wal")]
+        self.mount(m.data_dir, 100)
+        client = self.client(m.start())
+        for number, free_kib in enumerate([0, 12, 1100]):
+            for part in range(2):
+                self.until("a put", lambda: client.put(b"k%d%d" % (number, part),
+                                                       os.urandom(1 << 20)))
+            waits = m.messages().count(WAITS)
+            ballast = small_disk.fill(m.data_dir, free_kib)
+            # Entries bring the next raft snapshot nearer.
+            self.until("the wait", lambda: m.messages().count(WAITS) > waits or
+                       client.delete(b"none").deleted)
+            os.remove(ballast)
+            self.until("all keys", lambda: self.count(client) == 2 * number + 2)
+            self.clients = {m: client}
+            self.truncate_log(m)
+
+    def test_the_cluster_writes_until_its_quorum_is_full(self):
+        cluster = self.cluster(3)
+        first, second, large = cluster.members
+        self.mount(first.data_dir, 30)
+        self.mount(second.data_dir, 150)
+        self.clients = {m: self.client(m) for m in cluster.start().members}
+        client = self.clients[large]
+        self.assertGreater(self.put_until_refused(client, 20_000) * 20_000, 30 << 20)
+        self.assertEqual([alarm.memberID for alarm in client.alarm().alarms],
+                         [self.clients[second].status().header.member_id])
+        client.delete(b"none")
+        for m in first, second:
+            self.enlarge(m.data_dir)
+        self.until("a put", lambda: self.clients[first].put(b"k", b"v"))
+        self.same_hashes(cluster.members)
+        self.no_errors(cluster)
+
+
+def load_tests(_loader, tests, _pattern):
+    return SideBySide(tests, jobs=3)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -91,6 +91,12 @@ class KeptRevisions {
     return absl::OkStatus();
   }
 
+  // Selects the records that the compaction leaves instead. Requires: !any(). kCompacted.
+  absl::Status FillAtCompactRevision() {
+    revision_ = compact_;
+    return Fill();
+  }
+
   // Some key is alive at the revision.
   bool any() const { return any_; }
 
@@ -129,7 +135,7 @@ class KeptRevisions {
   }
 
   const StoreState& state_;
-  const int64_t revision_;
+  int64_t revision_;
   const int64_t compact_;
   const size_t together_max_;
   std::vector<Revision> kept_;
@@ -146,6 +152,7 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
   HashKvResult result;
   std::unique_ptr<View> view;
   std::shared_ptr<const DeferredHash> deferred;
+  bool is_compacting = false;
   {
     absl::ReaderMutexLock lock(&state_->mu_);
     result.revision = state_->StoredRevision();
@@ -166,12 +173,18 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
     if (rev > 0 && rev < result.compact_revision) return base::ApiError(base::ErrorId::kCompacted);
     if (rev > result.revision) return base::ApiError(base::ErrorId::kFutureRev);
     view = state_->backend_->NewView();
+    is_compacting = state_->finished_compact_ < state_->visible_compact_;
   }
   RevisionHasher hasher(rev, result.compact_revision);
   KeptRevisions kept(*state_, rev, result.compact_revision);
   // All that a compaction has left counts for its hash.
-  if (!deferred && rev >= 0 && result.compact_revision > 0) ETCDD_RETURN_IF_ERROR(kept.Fill());
-  hasher.set_skip(kept.any());
+  const bool selects = !deferred && rev >= 0 && result.compact_revision > 0;
+  if (selects) ETCDD_RETURN_IF_ERROR(kept.Fill());
+  // With no key alive, every stored record counts. Members remove compacted records at different
+  // times, so those must not count: the hashes would differ, and raise the alarm CORRUPT.
+  const bool skips_only_garbage = selects && !kept.any() && is_compacting;
+  absl::Status status = skips_only_garbage ? kept.FillAtCompactRevision() : absl::OkStatus();
+  hasher.set_skip(kept.any() || skips_only_garbage);
   size_t run = 0;
   const auto add_removed = [&](const Revision& before) {
     while (deferred && run < deferred->removed.size() && deferred->removed[run].first < before) {
@@ -186,7 +199,12 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
     hasher.Add(decoded, is_kept, key, value);
     return true;
   };
-  ETCDD_RETURN_IF_ERROR(ScanRevisions(*view, {}, end, add));
+  if (status.ok()) status = ScanRevisions(*view, {}, end, add);
+  // A newer compaction has pruned the index, but `rev` may still exist.
+  if (!status.ok() && skips_only_garbage && compact_revision() != result.compact_revision) {
+    return HashKv(rev);
+  }
+  ETCDD_RETURN_IF_ERROR(status);
   add_removed({rev + 1, 0});
   result.hash = hasher.hash();
   absl::MutexLock lock(&state_->mu_);

@@ -177,24 +177,32 @@ TEST_F(HashKvTest, Maint029NoHashAfterAnInterruptedCompaction) {
   EXPECT_EQ(store_->compaction_hashes().size(), 1u);
 }
 
-TEST_F(HashKvTest, Maint027CountsEverythingWhenNoKeyIsKept) {
+TEST_F(HashKvTest, Maint027CountsAllThatTheCompactionLeavesWhenNoKeyIsKept) {
+  Put("a", "1");
+  Put("a", "2");
+  Put("b", "1");
+  Delete("a", "c");
+  ASSERT_TRUE(Schedule(4).ok());
+  const HashKvResult while_compacting = Hash();
+  ASSERT_TRUE(Remove());
+  std::string stored = "key";
+  const auto append = [&](std::string_view key, std::string_view value) {
+    stored.append(key).append(value);
+    return true;
+  };
+  ASSERT_TRUE(disk_->NewView()->Scan(Bucket::kKey, {}, {}, append).ok());
+  EXPECT_EQ(Hash().hash, base::Crc32c(0, stored));
+  EXPECT_EQ(while_compacting.hash, Hash().hash);
+}
+
+TEST_F(HashKvTest, Maint029AnEmptiedStoreHasOneHashDuringAndAfterItsCompaction) {
   Put("a", "1");
   Put("b", "1");
   Delete("a", "c");
-  Put("c", "1");
   ASSERT_TRUE(Schedule(4).ok());
-  const HashKvResult before = Hash(4);
-  const std::string whole = [&] {
-    std::string bytes = "key";
-    EXPECT_TRUE(disk_->NewView()
-                    ->Scan(Bucket::kKey, {}, EncodeRevision({4, 0}),
-                           [&](std::string_view key, std::string_view value) {
-                             bytes.append(key).append(value);
-                             return true;
-                           }).ok());
-    return bytes;
-  }();
-  EXPECT_EQ(before.hash, base::Crc32c(0, whole));
+  EXPECT_EQ(Hash().hash, base::Crc32c(0, "key"));
+  ASSERT_TRUE(Remove());
+  EXPECT_EQ(Hash().hash, base::Crc32c(0, "key"));
 }
 
 // The revisions that are kept are looked up in parts, here of 1000.

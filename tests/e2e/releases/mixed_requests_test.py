@@ -280,7 +280,14 @@ class MixedRequestsTest(MixedCase):
             return
         self.barrier()
         revision = self.source.store.revision
-        hashes = self.until(f"revision {revision} everywhere", lambda: self.hashes(revision))
+        over = member.deadline()
+        while True:
+            hashes = self.until(f"revision {revision} everywhere", lambda: self.hashes(revision))
+            ours = {found for m, found in zip(self.all, hashes) if m not in self.etcds}
+            # With no key alive, etcd's hash includes what its compaction has yet to remove.
+            if len(set(hashes)) == 1 or len(ours) > 1 or over():
+                break
+            time.sleep(0.05)
         self.assertEqual(len(set(hashes)), 1, f"{hashes} at {revision}")
 
     def hashes(self, revision):

@@ -5,6 +5,7 @@ import collections
 import concurrent.futures
 import contextlib
 import http.client
+import itertools
 import json
 import pathlib
 import random
@@ -12,6 +13,7 @@ import re
 import ssl
 import tempfile
 import threading
+import time
 import unittest
 
 import grpc
@@ -102,6 +104,7 @@ class Jobs:
 
     def __init__(self, client, keys):
         self.client, self.keys = client, keys
+        self.defragments = itertools.cycle((True, False))
 
     def job_put_and_get(self):
         for number in random.sample(range(self.keys), 10):
@@ -141,7 +144,9 @@ class Jobs:
         assert len(self.client.history(first, last)) == last - first + 1
         self.client.compact(first)
         self.client.hash_kv()
-        self.client.ask("Defragment")
+        # A defragmentation takes the work of the background cleanup, which must run too.
+        if next(self.defragments):
+            self.client.ask("Defragment")
 
     def job_back_up(self):
         assert sum(len(piece.blob) for piece in self.client.ask("Snapshot")) > self.keys * 16_000
@@ -206,10 +211,16 @@ class ThreadsTest(ProcessesTest):
         before = wakes(m.process)
         # Another thread runs the loop meanwhile.
         failpoints.arm("walBeforeSync", "20%sleep(50)")
+
+        def idle():
+            return {name for name, count in wakes(m.process).items()
+                    if count == before[name] and name.startswith("etcdd-")} - set(IDLE)
+
         with Jobs(client, keys).running(rounds=2):
-            pass
-        idle = {name for name, count in wakes(m.process).items() if count == before[name]}
-        self.assertEqual({name for name in idle if name.startswith("etcdd-")} - set(IDLE), set())
+            over = member.deadline(PATIENCE)
+            while idle() and not over():
+                time.sleep(0.1)
+        self.assertEqual(idle(), set())
         held = re.search(r'^etcdd_memory_part_bytes{part="values"} (.*)', client.fetch("/metrics"),
                          re.MULTILINE)
         self.assertLess(float(held[1]), keys * len(value(0)))

@@ -12,6 +12,7 @@
 #include <random>
 #include <string>
 #include <thread>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -365,12 +366,18 @@ TYPED_TEST(BackendTest, CrashLosesOnlyASuffixOfWholeBatches) {
 }
 
 TYPED_TEST(BackendTest, SizeGrowsWithSmallWritesAndShrinksAfterACompaction) {
+  // After the start and then each second, the cleaner's thread replaces the estimate for recent
+  // writes with RocksDB's own figure. That can be lower, and can come between two readings.
+  constexpr int kDisturbedMax = std::is_same_v<TypeParam, RocksDisk> ? 4 : 0;
+  int disturbed = 0;
   for (int i = 0; i < 100; ++i) {
     const uint64_t before = this->backend().SizeBytes();
     this->Put(Bucket::kKey, Key(i), "a little");
-    EXPECT_GT(this->backend().SizeBytes(), before);
-    EXPECT_LE(this->backend().SizeInUseBytes(), this->backend().SizeBytes());
+    const uint64_t in_use = this->backend().SizeInUseBytes();
+    const uint64_t after = this->backend().SizeBytes();
+    if (after <= before || after < in_use) ++disturbed;
   }
+  EXPECT_LE(disturbed, kDisturbedMax);
   std::mt19937 random(3);
   for (int i = 100; i < 2000; ++i) {
     std::string value(1000, '\0');

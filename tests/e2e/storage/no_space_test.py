@@ -1,5 +1,6 @@
 """A full database: etcd's recipe works at once, and the alarm of a member ends by itself."""
 
+import itertools
 import os
 import unittest
 
@@ -9,6 +10,7 @@ import api
 import backup_case
 import case
 import http_pages
+import member
 import released
 
 QUOTA = 8 << 20
@@ -17,9 +19,9 @@ ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
 
 class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
 
-    def fill(self, client):
+    def fill(self, client, goes_on=lambda count: count < 1000):
         with self.assertRaisesRegex(grpc.RpcError, "database space exceeded"):
-            for _ in range(1000):
+            for _ in itertools.takewhile(goes_on, itertools.count()):
                 client.txn([api.RequestOp(request_put={"key": b"k%d" % i, "value": os.urandom(900)})
                             for i in range(100)])
 
@@ -63,7 +65,9 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
 
     def test_puts_through_another_member_raise_it(self):
         small, second, _ = self.run_cluster(self.one_small_of_three())
-        self.fill(second)
+        # The other two are a quorum, and take any number of puts while the small one lags.
+        over = member.deadline()
+        self.fill(second, goes_on=lambda _: not over())
         self.assertEqual(self.alarms(second), {small.status().header.member_id})
 
     def test_automatic_compaction_ends_it(self):

@@ -88,7 +88,7 @@ class LeftoverTest(AccidentCase):
         self.assert_waits(moved.launch(), LEFTOVER)
         wipe(moved)
         self.await_ready(first.launch())
-        self.assert_waits(second.launch(), LEFTOVER)
+        self.assert_gives_way(second, LEFTOVER)
 
     def test_data_in_a_subdirectory_rules_out_founding(self):
         first, m = members = self.planned(2)

@@ -100,7 +100,7 @@ class CommandTest(FailoverCase):
         for m in first, second:
             self.fail_over(m)
         self.assert_serves_alone(first.launch(), had + BUMP)
-        self.assert_waits(second.launch(), GIVEN_UP)
+        self.assert_gives_way(second, GIVEN_UP)
         kill(first, second)
         self.assert_waits(second.launch(), GIVEN_UP)
         second.kill()
@@ -121,7 +121,7 @@ class CommandTest(FailoverCase):
         kill(*members)
         self.fail_over(standby)
         revision = self.write(voter.start())
-        self.assert_waits(standby.launch(), GIVEN_UP)
+        self.assert_gives_way(standby, GIVEN_UP)
         self.assertEqual(self.write(voter), revision + 1)
 
     def test_a_survivor_without_auto_fails_over_from_its_file_and_1_1_0_starts_on_it(self):

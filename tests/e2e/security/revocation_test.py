@@ -11,6 +11,7 @@ import certificates
 import member
 from proxies import ProxyTest
 
+OPENED = "established TCP streaming connection with remote peer"
 CLOSED = "closed the connections of a revoked certificate"
 UNREADABLE = "failed to load CRL file"
 
@@ -102,6 +103,9 @@ class RevocationTest(ProxyTest):
         first = cluster.members[0]
         first.args += ["--peer-crl-file", str(self.crl)]
         clients = [self.client(m) for m in cluster.start().members]
+        self.until("both directions are open", lambda: all(
+            sum(line["msg"] == OPENED and side in line for line in first.log()) >= 2
+            for side in ("stream-reader-type", "stream-writer-type")))
         self.revoke(identities[1])
         self.until("both directions end", lambda: first.messages().count(CLOSED) == 2)
         status = api.message("StatusRequest")()

@@ -31,6 +31,21 @@ etcdd_library(
   DEPENDS etcdd_client etcdd_replay etcdd_utl
   PRIVATE_DEPENDS etcdd_rocks_backend)
 
+# init. The binary holds install.sh as a string literal.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS init/install.sh)
+file(READ init/install.sh install_script)
+file(CONFIGURE OUTPUT embedded/init_install_script.inc
+  CONTENT "R\"script(@install_script@)script\"\n" @ONLY)
+etcdd_library(
+  NAME etcdd_utl_init
+  SOURCES init/actions.cc init/certificates.cc init/directory.cc init/members.cc init/next_steps.cc
+    init/settings.cc
+  HEADERS init/actions.h init/certificates.h init/directory.h init/layout.h init/members.h
+    init/next_steps.h init/settings.h
+  DEPENDS etcdd_config etcdd_tls etcdd_utl OpenSSL::Crypto
+  PRIVATE_DEPENDS etcdd_flags etcdd_objects)
+target_include_directories(etcdd_utl_init PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/embedded)
+
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc
     console/console_command.cc console/relay.cc
@@ -39,10 +54,10 @@ etcdd_binary(NAME etcddutl
     migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc number_flags.cc
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc
     usage/quota.cc usage/rows.cc failover_command.cc undo/lost/lost_writes_command.cc
-    doctor/checked_overview.cc
+    doctor/checked_overview.cc init/init_command.cc
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
     etcdd_member etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport
-    etcdd_utl etcdd_flags etcdd_utl_archive etcdd_host etcdd_rocks_backend
+    etcdd_utl etcdd_flags etcdd_utl_archive etcdd_host etcdd_rocks_backend etcdd_utl_init
     CLI11::CLI11 OpenSSL::Crypto)
 etcdd_define_version(etcddutl ${ETCDD_BUILD_VERSION})
 target_link_libraries(etcddutl PRIVATE etcdd_cpu_check)

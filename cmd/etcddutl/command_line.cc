@@ -11,6 +11,8 @@ namespace {
 
 // The command below `parent` that has this name, or else the only one whose name begins so.
 const CLI::App* Meant(const CLI::App& parent, const std::string& word) {
+  // `i` is a released abbreviation, although `init` begins so too.
+  if (word == "i") return Meant(parent, "import");
   const CLI::App* meant = nullptr;
   for (const CLI::App* each : parent.get_subcommands({})) {
     if (each->check_name(word)) return each;

@@ -16,6 +16,7 @@
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/completion.h"
 #include "cmd/etcddutl/foreign_commands.h"
+#include "cmd/etcddutl/init/init_command.h"
 #include "cmd/etcddutl/member_flags.h"
 #include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/subcommands.h"
@@ -185,6 +186,7 @@ int Main(int argc, char** argv) {
   app.add_option("-w,--write-out", flags.form, "Output format: simple, json, fields or table")
       ->capture_default_str();
   app.add_option("--timeout", flags.ignored, "No effect: a locked data directory fails at once");
+  AddInitCommands(app, run);
   AddSnapshotCommands(app, flags, run);
   AddArchiveCommands(app, flags.form, run);
   AddUndo(app, run);

@@ -79,6 +79,7 @@ etcdd_e2e_test(NAME auto_membership_test AS auto_membership_short WITH -k smoke 
 etcdd_e2e_test(NAME auto_membership_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME auto_return_time_test TIMEOUT 400 LABELS slow)
 etcdd_e2e_test(NAME auto_start_test TIMEOUT 400 LABELS long)
+etcdd_e2e_test(NAME init_test TIMEOUT 300)
 etcdd_e2e_test(NAME peer_secret_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME chaos_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME cluster_kill_test TIMEOUT 300 LABELS long)

@@ -1,0 +1,34 @@
+#pragma once
+
+// What `init` and its subcommands do. Each function checks everything before it writes, and returns
+// the text to print. After an interruption, the same call completes the work.
+//
+// Thread-safe: no state. The calls block.
+
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "cmd/etcddutl/init/members.h"
+#include "cmd/etcddutl/init/settings.h"
+
+namespace etcdd::utl::init {
+
+struct Request {
+  std::string dir = "cluster";  // not empty, and without a final slash
+  int days = 730;               // how long new certificates are valid
+  MemberArguments members;
+  std::vector<std::string> sans;  // more hosts for each new member's certificate
+  ClusterOptions cluster;
+  std::string name;  // of the client to add, or the member to remove
+  bool omits_common_name = false;
+  std::vector<std::string> only;  // the folders to renew; empty means all
+};
+
+absl::StatusOr<std::string> CreateCluster(const Request& request);
+absl::StatusOr<std::string> AddMember(const Request& request);
+absl::StatusOr<std::string> RemoveMember(const Request& request);
+absl::StatusOr<std::string> AddClient(const Request& request);
+absl::StatusOr<std::string> RenewCertificates(const Request& request);
+
+}  // namespace etcdd::utl::init

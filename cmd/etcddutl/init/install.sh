@@ -1,0 +1,130 @@
+#!/bin/sh
+# Installs the member in this folder as the systemd service etcdd. Run it as root on its machine:
+#
+#   sh install.sh [PACKAGE.deb]
+#
+# Leave out the package if the service is installed already. You can run the script again at any
+# time. It overwrites no secret, and restarts the member only if its settings have changed.
+set -eu
+
+folder=$(dirname -- "$0")
+package=${1-}
+settings=/etc/default/etcdd
+# Two copies of $settings. One shows whether someone has edited that file. The other is written
+# last, so the run after an interrupted one still restarts the member.
+installed=/etc/etcdd/.installed.env
+started=/etc/etcdd/.started.env
+secrets='server.key peer.secret backup.key backup.credentials'
+
+fail() {
+  printf 'Error: %s\n' "$*" >&2
+  exit 1
+}
+
+# Minimal systems lack cmp.
+same() { [ -e "$1" ] && [ -e "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
+
+setting() { sed -n "s/^$1=//p" "$folder/etcdd.env" | tail -n 1 | sed "s/^['\"]\(.*\)['\"]\$/\1/"; }
+
+check_folder() {
+  for file in etcdd.env ca.crt server.crt $secrets; do
+    case $file in
+      backup.*) grep -q "^[A-Z_]*=/etc/etcdd/$file" "$folder/etcdd.env" || continue ;;
+    esac
+    [ -s "$folder/$file" ] || fail "$folder/$file is missing or empty. Copy the whole folder again."
+  done
+}
+
+check_address() {
+  address=$(setting ETCD_LISTEN_PEER_URLS | sed 's|,.*||; s|.*//||; s|:[0-9]*$||' | tr -d '[]')
+  case $address in 0.0.0.0 | :: | 127.*) return ;; esac
+  found=$(ip -o address show to "$address" 2>/dev/null) || return 0 # ip may be missing
+  [ -n "$found" ] || fail "this machine does not have the address $address of $name." \
+    "Install the folder that was written for this machine."
+}
+
+check_nothing_is_lost() {
+  for file in $secrets; do
+    if [ -e "$folder/$file" ] && [ -e "/etc/etcdd/$file" ]; then
+      same "$folder/$file" "/etc/etcdd/$file" ||
+        fail "/etc/etcdd/$file differs from $folder/$file, and this script overwrites no secret." \
+          "Check that this is the right folder. To replace the installed file, move it away."
+    fi
+  done
+  # The package's own file has only comments.
+  if grep -qs '^[[:space:]]*[^#;[:space:]]' $settings; then
+    same $settings $installed || same $settings "$folder/etcdd.env" ||
+      fail "$settings has settings that this script did not install." \
+        "Add those that you need to etcdd.env, and move $settings away."
+  fi
+}
+
+check_backup_directory() {
+  url=$(setting ETCD_BACKUP_URL)
+  case $url in *[%\']*) return ;; file:///*) ;; *) return ;; esac # it decodes no escapes
+  # It creates nothing: on an unmounted share, the backup would go to the member's own disk.
+  setpriv --reuid etcdd --regid etcdd --init-groups test -w "${url#file://}" ||
+    fail "the user etcdd (ID $(id -u etcdd)) cannot write to ${url#file://}. Mount the share," \
+      "and create that directory with this owner. The ID must be the same on all machines."
+}
+
+# The rename keeps a running member from reading a partly written file.
+put() {
+  install -m 640 -o root -g etcdd -- "$folder/$1" "$2.new"
+  sync "$2.new"
+  mv -f "$2.new" "$2"
+  sync "$(dirname "$2")"
+}
+
+[ "$(id -u)" = 0 ] || fail "only root can install a member. Run the script with sudo."
+[ $# -le 1 ] || fail "the script takes one package, and got $#. Name the one to install."
+had_service=true
+systemctl cat etcdd >/dev/null 2>&1 || had_service=false
+if [ -n "$package" ]; then
+  [ -f "$package" ] || fail "there is no file $package. Copy the package to this machine."
+elif ! $had_service; then
+  fail "the service etcdd is not installed. Name the Debian package after this script," \
+    "or install the tarball's service first."
+fi
+check_folder
+name=$(setting ETCD_NAME)
+check_address
+check_nothing_is_lost
+
+# A backup on a share needs one user ID on all machines. If 379 is taken, systemd picks another.
+id etcdd >/dev/null 2>&1 || systemd-sysusers --inline 'u etcdd 379 "etcdd" /var/lib/etcdd'
+# A renewal must work while the share is away.
+[ -e $started ] || check_backup_directory
+
+install -d -m 755 /etc/default
+[ -d /etc/etcdd ] || install -d -m 755 /etc/etcdd
+for file in $secrets ca.crt server.crt; do
+  [ ! -e "$folder/$file" ] || put "$file" "/etc/etcdd/$file"
+done
+restart=false
+if $had_service && ! { same "$folder/etcdd.env" $started && same $settings $started; }; then
+  restart=true
+fi
+put etcdd.env $settings
+put etcdd.env $installed
+
+# The package comes after the settings, so it never starts a cluster of one without TLS. With
+# --force-confold, dpkg keeps the settings and asks no question.
+if [ -n "$package" ]; then
+  DEBIAN_FRONTEND=noninteractive apt-get install --yes -o Dpkg::Options::=--force-confold \
+    "$(realpath -- "$package")"
+fi
+
+systemctl enable etcdd
+# A first start must not wait, because the cluster forms only when all members run. A later restart
+# waits, so that a loop over the machines stops one member at a time.
+if ! $restart; then
+  systemctl start --no-block etcdd
+elif [ -e $started ]; then
+  echo "Restarting $name, because its settings have changed."
+  systemctl restart etcdd
+else
+  systemctl restart --no-block etcdd
+fi
+put etcdd.env $started
+echo "Installed $name. To read its log, run: journalctl -u etcdd"

@@ -1,0 +1,28 @@
+#pragma once
+
+// The names of the folders and files that `init` writes. Later releases must read them, and
+// install.sh repeats those of a member.
+
+namespace etcdd::utl::init {
+
+inline constexpr char kCaFolder[] = "ca";
+inline constexpr char kAdminFolder[] = "admin";
+
+inline constexpr char kCaCertificate[] = "ca.crt";  // in every folder
+inline constexpr char kCaKey[] = "ca.key";
+
+// A member's folder.
+inline constexpr char kMemberSettings[] = "etcdd.env";
+inline constexpr char kServerCertificate[] = "server.crt";
+inline constexpr char kServerKey[] = "server.key";
+inline constexpr char kPeerSecret[] = "peer.secret";
+inline constexpr char kBackupKey[] = "backup.key";
+inline constexpr char kBackupCredentials[] = "backup.credentials";
+inline constexpr char kInstallScript[] = "install.sh";
+
+// A client's folder.
+inline constexpr char kClientSettings[] = "etcdctl.env";
+inline constexpr char kClientCertificate[] = "client.crt";
+inline constexpr char kClientKey[] = "client.key";
+
+}  // namespace etcdd::utl::init

@@ -1,0 +1,60 @@
+#pragma once
+
+// Writes and reads the environment files of members and clients.
+//
+// Thread-safe: no state.
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "cmd/etcddutl/init/members.h"
+#include "server/config/config.h"
+
+namespace etcdd::utl::init {
+
+using Variables = std::map<std::string, std::string>;
+
+inline constexpr char kInitialCluster[] = "ETCD_INITIAL_CLUSTER";
+inline constexpr char kEndpoints[] = "ETCDCTL_ENDPOINTS";
+
+// What the operator chooses once for all members.
+struct ClusterOptions {
+  int client_port = 2379;
+  int peer_port = 2380;
+  std::string backup_url;
+  std::string backup_credentials_file;
+  std::vector<std::string> assignments;  // VARIABLE=VALUE
+};
+
+struct MemberSettings {
+  Member member;
+  Variables variables;
+  server::Config config;  // what the server makes of `variables`, without secrets
+};
+
+// The settings of each member of a new cluster.
+absl::StatusOr<std::vector<MemberSettings>> NewClusterSettings(const std::vector<Member>& members,
+                                                               const ClusterOptions& options,
+                                                               const std::string& token);
+// The settings of one more member. It gets the ports and other settings of the first voter.
+// Requires: `cluster` is not empty.
+absl::StatusOr<MemberSettings> AddedMemberSettings(const Member& member,
+                                                   const std::vector<MemberSettings>& cluster);
+
+// The value of kInitialCluster.
+std::string InitialClusterOf(const std::vector<MemberSettings>& cluster);
+// The value of kEndpoints. It leaves out standbys, which are usually in a distant site.
+std::string EndpointsOf(const std::vector<MemberSettings>& cluster);
+
+std::string MemberSettingsText(const MemberSettings& settings);
+std::string ClientSettingsText(const std::string& endpoints);
+
+// Refuses what the server's own parser refuses.
+absl::StatusOr<MemberSettings> ParseMemberSettings(const std::string& text);
+// Changes the value of one variable, and keeps all other lines as the operator left them.
+absl::StatusOr<std::string> WithValue(const std::string& text, const std::string& name,
+                                      const std::string& value);
+
+}  // namespace etcdd::utl::init

@@ -1,0 +1,224 @@
+#!/usr/bin/env python3
+"""The files that `etcddutl init` writes, what it refuses, and interrupted runs. No member is
+started; tls_cluster_page_test does that."""
+
+import fcntl
+import itertools
+import os
+import pathlib
+import shlex
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import backup_case
+
+THREE = "m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3"
+DAY_SECONDS = 86400
+
+
+class InitTest(unittest.TestCase):
+    def setUp(self):
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.dir = self.home / "cluster"
+
+    def execute(self, *words):
+        return subprocess.run(words, cwd=self.home, capture_output=True, text=True, umask=0,
+                              check=False)
+
+    def output(self, *words):
+        ran = self.execute(*words)
+        self.assertEqual(ran.returncode, 0, ran.stderr)
+        return ran.stdout
+
+    @staticmethod
+    def command(arguments):
+        return [os.path.abspath(backup_case.utl_binary()), "init", *shlex.split(arguments)]
+
+    def init(self, arguments):
+        return self.output(*self.command(arguments))
+
+    def files(self):
+        return {path: path.is_file() and path.read_bytes() for path in self.home.rglob("*")}
+
+    def secrets(self):
+        return {text for path, text in self.files().items() if path.suffix in (".key", ".secret")}
+
+    def variables(self, file):
+        lines = self.output("env", "-i", "bash", "--norc", "-ec", 'set -a; . "$1"; env', "bash",
+                            self.dir / file)
+        return dict(line.split("=", 1) for line in lines.splitlines())
+
+    def listed(self, name):
+        members = self.variables(f"{name}/etcdd.env")["ETCD_INITIAL_CLUSTER"]
+        return [each.split("=")[0] for each in members.split(",")]
+
+    def verify(self, file, *checks):
+        self.output("openssl", "verify", "-x509_strict", "-CAfile", self.dir / "ca/ca.crt", *checks,
+                    self.dir / file)
+
+    def x509(self, file, *words):
+        return self.execute("openssl", "x509", "-noout", "-in", self.dir / file, *words).stdout
+
+    def assert_refused(self, arguments, cause):
+        with self.subTest(arguments):
+            before = self.files()
+            ran = self.execute(*self.command(arguments))
+            self.assertGreater(ran.returncode, 0)
+            self.assertIn(cause, ran.stderr)
+            self.assertEqual(self.files(), before)
+
+    def test_secrets_are_private_and_new(self):
+        printed = self.init(THREE + " --backup-url file:///mnt/etcd")
+        for path in self.files():
+            self.assertEqual(path.stat().st_mode & 0o077, 0, path)
+        self.assertEqual(list(self.dir.rglob("ca.key")), [self.dir / "ca/ca.key"])
+        self.assertEqual(len(self.secrets()), 7)  # five TLS keys, and two that the members share
+        self.assertNotRegex(printed, "[0-9a-f]{32}")
+        self.init(THREE + " --backup-url file:///mnt/etcd --dir=other/")
+        self.assertEqual(len(self.secrets()), 14)
+        self.assertNotEqual(self.variables("m1/etcdd.env")["ETCD_INITIAL_CLUSTER_TOKEN"],
+                            self.variables("../other/m1/etcdd.env")["ETCD_INITIAL_CLUSTER_TOKEN"])
+
+    def test_bad_input_writes_nothing(self):
+        one = "m1=10.0.0.1 "
+        for cause, cases in {
+            "members are missing": [""],
+            "not NAME=ADDRESS": ["m1", "m1=a,m2=b"],
+            "not a valid name": ["../x=a", "..=a", "=a", "'a b=a'", "'a\nb=a'", "$x=a", "é=a",
+                                 "n" * 64 + "=a"],
+            "folder of its own": ["ca=a", "Admin=a"],
+            "not an IP address": ["m1=", "m1=10.0.0.256", "m1=10.0.0.01", "m1=a:2379", "m1=-a",
+                                  "m1=https://a", "m1=[::1]:2379", "m1=fe80::1%eth0", "m1=a;b",
+                                  one + "--san a,DNS:b"],
+            "does not identify": ["m1=0.0.0.0", "m1=::", "m1=224.0.0.1", "m1=fe80::1"],
+            "have the name": ["m1=a M1=b"],
+            "same address": ["m1=a m2=A", "a=fd00::1 b=[FD00:0::1]", one + "b=::ffff:10.0.0.1"],
+            "loopback": [one + "m2=localhost"],
+            "no voter": [one + "--standby m1"],
+            "no member named": [one + "--standby m2", one + "--priority m2=1"],
+            "not NAME=NUMBER": [one + "--priority m1=-1", one + "--priority 2"],
+            "two priorities": [one + "--priority m1=1 --priority m1=2"],
+            "cannot lead": [THREE + " --standby m3 --priority m3=1"],
+            "a number from 1": [one + "--days 0", one + "--peer-port 65536"],
+            "same port": [one + "--client-port 2380", one + "--peer-port 2381"],
+            "--backup-url": [one + "--backup-url " + url for url in ("/mnt", "''", "'file:///\n'")],
+            "only for S3": [one + "--backup-credentials-file x"],
+            "regular file": [one + "--backup-url s3://bucket/a --backup-credentials-file x"],
+            "VARIABLE=VALUE": [one + "--set log-level=warn"],
+            "control character": [one + "--set 'A=1\nB=2'"],
+            "chooses this variable": [one + "--set ETCD_NAME=x"],
+            "unrecognized": [one + "--set ETCD_ELECTON_TIMEOUT=2000"],
+            "would not start": [one + "--set ETCD_ELECTION_TIMEOUT=" + ms for ms in ("1", "x")],
+            "ignore all other": [one + "--set ETCD_CONFIG_FILE=x"],
+            "--dir": [one + "--dir ''", one + "--dir 'a\nb'", "renew", "renew --dir ."],
+            "cannot create a folder": [one + "--dir a/b"],
+        }.items():
+            for arguments in cases:
+                self.assert_refused(arguments, cause)
+
+    def test_a_bad_change_writes_nothing(self):
+        self.init(THREE)
+        for arguments in THREE, "add m1=10.0.0.9", "client M1":
+            self.assert_refused(arguments, "overwrites no secret")
+        self.assert_refused("add m4=10.0.0.1", "same address")
+        self.assert_refused("add m4=a m5=b", "takes one member")
+        self.assert_refused("add m4=a --peer-port 9", "does not take --peer-port")
+        self.assert_refused("client app web", "web")
+        self.assert_refused("client ../app", "not a valid name")
+        self.assert_refused("remove m9", "no member m9")
+        self.assert_refused("renew --only m9", "no member or client")
+        (self.dir / "m2/peer.secret").write_text("rotated")
+        self.assert_refused("add m4=a", "differ")
+        self.init("m3=a --dir other")
+        shutil.copy(self.home / "other/m3/server.crt", self.dir / "m3")
+        self.assert_refused("renew", "did not sign")
+        shutil.copy(self.home / "other/ca/ca.key", self.dir / "ca")
+        self.assert_refused("client app", "cannot load the CA")
+        shutil.copytree(self.dir / "m1", self.dir / "m1.old")
+        self.assert_refused("remove m2", "holds the settings of m1")
+        lock = os.open(self.dir, os.O_RDONLY)
+        self.addCleanup(os.close, lock)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        self.assert_refused("renew", "another `etcddutl init`")
+
+    def test_a_new_member_gets_shared_settings_and_edits_stay(self):
+        (self.home / "aws").write_text("[default]\n")
+        url, note = "s3://bucket/a?region=eu-1&style=path", "it's $HOME `id` \\ \"#"
+        self.init(f"--priority m1=2 {THREE} --backup-url {url} --backup-credentials-file aws "
+                  f"--set NOTE={shlex.quote(note)}")
+        edit = "# mine\nETCD_LISTEN_METRICS_URLS=http://10.0.0.1:9000\n"
+        with (self.dir / "m1/etcdd.env").open("a") as file:
+            file.write(edit)
+        self.init("add m4=fd00::4")
+        self.assertIn(edit, (self.dir / "m1/etcdd.env").read_text())
+        added = self.variables("m4/etcdd.env")
+        self.assertEqual((added["ETCD_BACKUP_URL"], added["NOTE"]), (url, note))
+        self.assertEqual(added["ETCD_LISTEN_METRICS_URLS"], "http://[fd00::4]:9000")
+        self.assertNotIn("ETCD_LEADER_PRIORITY", added)
+        self.assertEqual((self.dir / "m4/backup.credentials").read_text(), "[default]\n")
+        self.assertIn("[fd00::4]:2379", self.variables("admin/etcdctl.env")["ETCDCTL_ENDPOINTS"])
+
+    def test_a_missing_folder_does_not_shorten_the_list(self):
+        self.init(THREE)
+        for name in "m2", "m3":
+            shutil.rmtree(self.dir / name)
+        self.assert_refused("add m4=a", "its folder is missing")
+        self.init("remove m2")
+        self.assertEqual(self.listed("m1"), ["m1", "m3"])
+        self.init("remove m3")
+        self.assert_refused("remove m1", "no voter")
+
+    def test_clients(self):
+        self.init(THREE + " --standby m3")
+        self.init("client patroni --no-common-name")
+        self.assertNotIn("CN", self.x509("patroni/client.crt", "-subject"))
+        self.assertRegex(self.x509("admin/client.crt", "-subject"), "CN ?= ?root$")
+        for name in "backup", "renew":  # both are also commands
+            self.init(f"client {name}")
+            self.assertRegex(self.x509(f"{name}/client.crt", "-subject"), f"CN ?= ?{name}$")
+            self.verify(f"{name}/client.crt", "-purpose", "sslclient")
+        moved = (self.dir / "backup").rename(self.home / "a b").resolve()
+        variables = self.variables(moved / "etcdctl.env")
+        self.assertEqual(variables["ETCDCTL_KEY"], str(moved / "client.key"))
+        self.assertEqual(variables["ETCDCTL_ENDPOINTS"],
+                         "https://10.0.0.1:2379,https://10.0.0.2:2379")
+
+    def test_a_renewal_changes_only_certificates(self):
+        self.init(THREE + " --days 1 --san etcd.example --san fd00::9")
+        before, identity = self.files(), self.x509("m1/server.crt", "-subject", "-pubkey")
+        self.init("renew --only m1 --only admin --days 30")
+        self.assertEqual({path for path, text in self.files().items() if text != before[path]},
+                         {self.dir / "m1/server.crt", self.dir / "admin/client.crt"})
+        self.assertEqual(self.x509("m1/server.crt", "-subject", "-pubkey"), identity)
+        self.verify("m1/server.crt", "-purpose", "sslserver", "-verify_hostname", "etcd.example",
+                    "-verify_ip", "fd00::9")
+        for days, text in (29, "will not expire"), (31, "will expire"):
+            self.assertIn(text, self.x509("m1/server.crt", "-checkend", str(days * DAY_SECONDS)))
+
+    def test_a_run_that_is_killed_at_any_rename_can_be_repeated(self):
+        if not shutil.which("strace") or self.execute("strace", "true").returncode != 0:
+            self.skipTest("strace does not work here")
+        for arguments, names in (("m1=a", ["m1"]), ("add m2=b", ["m1", "m2"]),
+                                 ("renew", ["m1", "m2"]), ("remove m1", ["m2"])):
+            before = self.secrets()
+            for call in itertools.count(1):
+                ran = self.execute("strace", "-f", "-e", "trace=/^rename", "-e",
+                                   f"inject=/^rename:signal=KILL:when={call}",
+                                   "-E", "ASAN_OPTIONS=detect_leaks=0", *self.command(arguments))
+                self.assertLessEqual(before, self.secrets())
+                if "killed by SIGKILL" not in ran.stderr:
+                    break
+            self.assertEqual(ran.returncode, 0, ran.stderr)
+            self.assertGreater(call, 1)
+            for name in names:
+                self.assertEqual(self.listed(name), names)
+                self.verify(f"{name}/server.crt")
+
+    def test_i_still_abbreviates_import(self):
+        self.assertIn("--to-wal-dir", self.output(self.command("")[0], "i", "--help"))
+
+
+if __name__ == "__main__":
+    unittest.main()

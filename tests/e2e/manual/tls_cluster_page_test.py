@@ -1,31 +1,126 @@
 #!/usr/bin/env python3
-"""The commands of docs/tls-cluster.md lead from nothing to a cluster that keeps strangers out."""
+"""The commands of docs/tls-cluster.md, and those that `etcddutl init` prints, lead from nothing to
+a cluster that keeps strangers out."""
 
-from manual import reader
+import subprocess
+
+from manual import page, reader
+
+_CURL = "curl -sf --cacert cluster/admin/ca.crt "
+_AS_ADMIN = " --cert cluster/admin/client.crt --key cluster/admin/client.key"
 
 
 class TlsClusterPageTest(reader.PageTest):
     page = "docs/tls-cluster.md"
 
+    def setUp(self):
+        super().setUp()
+        # The share: all machines inherit this mount.
+        subprocess.run(["mount", "-n", "-t", "tmpfs", "share", "/mnt"], check=True)
+        self.addCleanup(subprocess.run, ["umount", "-n", "/mnt"], check=True)
+        self.desk = self.machine("desk")
+        self.desk.write("etcdd_1.deb", "")
+
+    def fresh_machines(self, count):
+        """They do not have the user etcdd yet."""
+        machines = [self.machine(f"m{number + 1}") for number in range(count)]
+        for m in machines:
+            m.do("sed -i /^etcdd:/d /etc/passwd /etc/group")
+        return machines
+
+    def run_printed_steps(self, command):
+        for line in self.desk.do(command).splitlines():
+            if line.startswith("  etcd"):  # the cluster may not be ready for it
+                self.desk.insist(line)
+            elif line.startswith("  "):
+                self.desk.do(line)
+
+    def assert_refused(self, m, command, cause=""):
+        code, output = m.run(command)
+        self.assertNotEqual(code, 0, command)
+        self.assertIn(cause, output)
+
     def test_the_page(self):
-        desk, machines = self.machine("desk"), self.three()
-        desk.write("etcdd_1.deb", "")
-        self.follow(self.below("1. Make the certificates"), desk)
-        self.follow(self.below("2. Start the members"), *machines)
-        self.follow(self.below("3. Use it"), desk)
+        desk, machines = self.desk, self.fresh_machines(4)
+        for heading in "1. Write the settings", "2. Start the members", "3. Use it", "Add a client":
+            self.follow(self.below(heading), desk)
 
-        ask = "curl -sf --cacert ca.crt https://m1:{}/version"
-        as_admin = " --cert admin.crt --key admin.key"
-        desk.do(ask.format(2379) + as_admin)
-        peer = ask.format(2380) + " --insecure"
-        for refused in ask.format(2379), peer, peer + as_admin:
-            self.assertNotEqual(desk.run(refused)[0], 0, refused)
-        machines[0].do("curl -sf 127.0.0.1:2381/readyz")
+        client = _CURL + "https://10.0.0.1:2379/version"
+        peer = _CURL + "--insecure https://10.0.0.1:2380/version"
+        as_member = " --cert cluster/m2/server.crt --key cluster/m2/server.key"
+        desk.do(client + _AS_ADMIN)
+        for command in client, client + as_member, peer, peer + _AS_ADMIN:
+            self.assert_refused(desk, command)
+        machines[0].insist("curl -sf 127.0.0.1:2381/readyz")
+        machines[0].do("etcddutl backup list --env-file /etc/default/etcdd")
+        modes = machines[0].do("stat -c '%a %U %G' /etc/etcdd/* /etc/default/etcdd")
+        self.assertEqual(set(modes.splitlines()), {"640 root etcdd"})
+        desk.insist("(. cluster/app/etcdctl.env && etcdctl get greeting)")
 
-        replace = self.below("Replace a member")
-        self.follow(replace[:3], machines[2])
-        self.follow(replace[3:], desk)
-        self.assert_value(desk, "greeting", "hello", "https://m3:2379")
+        self.follow(self.below("Replace a member"), desk)
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.3:2379")
+
+        self.follow(self.below("Add a member"), desk)
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.4:2379")
+        before = machines[0].servers()
+        self.follow(self.below("Change the settings"), desk)
+        self.assertNotEqual(machines[0].servers(), before)
+
+        before = machines[0].servers()
+        self.follow(self.below("Renew the certificates"), desk)
+        desk.insist("openssl s_client -connect 10.0.0.1:2379 </dev/null 2>/dev/null"
+                    " | openssl x509 | cmp - cluster/m1/server.crt")
+        self.assertEqual(machines[0].servers(), before)
+
+        self.follow(self.below("Remove a member"), desk)
+        self.assert_value(desk, "greeting", "hello")
+
+    def test_the_printed_steps_with_a_priority_and_a_standby(self):
+        _, m2, m3 = self.fresh_machines(3)
+        init = "etcddutl init --dir \"Bob's shop\" "
+        self.run_printed_steps(
+            init + "m1=m1 m2=m2 --priority m2=5 --client-port 3379 --peer-port 3380")
+        m2.insist("curl -s 127.0.0.1:2381/metrics | grep -x 'etcd_server_is_leader 1'")
+        self.run_printed_steps(init + "add m3=10.0.0.3 --standby m3")
+        m3.insist("curl -s 127.0.0.1:2381/metrics | grep ^etcdd_standby_lag_seconds")
+        self.desk.insist("etcdctl member list | grep 'm3, https://10.0.0.3:3380, .*, true'")
+        self.run_printed_steps(init + "remove m3")
+        self.desk.insist("etcdctl member list | wc -l | grep -x 2")
+
+    def test_ipv6_on_machines_where_the_package_has_started_a_cluster_of_one(self):
+        machines = [self.machine("m1"), self.machine("m2")]
+        for number, m in enumerate([*machines, self.desk], 1):
+            if m.run(f"ip address add fd00::{number}/64 dev eth0 nodad")[0] != 0:
+                self.skipTest("no IPv6")
+        self.desk.do("etcddutl init m1=fd00::1 m2=[fd00::2] && . cluster/admin/etcdctl.env")
+        for m in machines:
+            m.write("/etc/default/etcdd", page.read("packaging/debian/etcdd.default"))
+            m.do("systemctl start etcdd")
+            self.desk.do(f"scp -r cluster/{m.name} {m.name}:")
+            m.do(f"sh {m.name}/install.sh")
+        self.desk.insist("etcdctl member list | grep -c ', started, ' | grep -x 2")
+
+    def test_the_script_refuses_mistakes(self):
+        m, = self.fresh_machines(1)
+        m.write("etcdd_1.deb", "")
+        m.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2 --backup-url file:///mnt/etcd")
+        install = "sh cluster/m1/install.sh etcdd_1.deb"
+        self.assert_refused(m, "sh cluster/m1/install.sh", "the service etcdd is not installed")
+        self.assert_refused(m, install + "x", "there is no file")
+        self.assert_refused(m, install.replace("m1", "m2"), "does not have the address 10.0.0.2")
+        m.do("cp -r cluster/m1 part && rm part/backup.key")
+        self.assert_refused(m, "sh part/install.sh etcdd_1.deb", "backup.key is missing")
+        self.assert_refused(m, install, "cannot write to /mnt/etcd")
+        self.assertFalse(m.path("/etc/etcdd").exists())
+
+        m.do("install -d -o etcdd /mnt/etcd && " + install)
+        m.do("echo ETCD_LOG_LEVEL=warn >>/etc/default/etcdd")
+        m.do("etcddutl init m1=10.0.0.1 --dir other")
+        installed = "sha256sum /etc/default/etcdd /etc/etcdd/*"
+        before = m.do(installed)
+        self.assert_refused(m, install, "settings that this script did not install")
+        self.assert_refused(m, "sh other/m1/install.sh", "overwrites no secret")
+        self.assertEqual(m.do(installed), before)
 
 
 if __name__ == "__main__":

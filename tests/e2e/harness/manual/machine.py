@@ -18,7 +18,7 @@ import member
 
 _HERE = pathlib.Path(__file__).resolve().parent
 _SCRATCH = "ETCDD_MANUAL_SCRATCH"
-_STAND_INS = {"system.py": ("systemctl", "journalctl", "apt", "ssh", "scp", "make"),
+_STAND_INS = {"system.py": ("systemctl", "journalctl", "apt", "apt-get", "ssh", "scp", "make"),
               "kubernetes.py": ("kubelet", "crictl", "ctr")}
 _ADDRESSES = {"desk": "10.0.0.100", **{f"{kind}{number}": f"10.0.0.{number}"
                                        for kind in ("m", "cp") for number in range(1, 5)}}
@@ -90,7 +90,8 @@ class Machine:
         # No outgoing connection of this namespace may take a port that a page uses later.
         self.do("echo 42379-42381,52379-52381 > /proc/sys/net/ipv4/ip_local_reserved_ports")
         self._network = os.readlink(f"/proc/{self._shell.pid}/ns/net")
-        (scratch() / f"{name}.pid").write_text(str(self._shell.pid))
+        for host in name, self.ip:
+            (scratch() / f"{host}.pid").write_text(str(self._shell.pid))
         cable = f"to{self._shell.pid}"
         _run("ip", "link", "add", cable, "up", "master", "hub", "type", "veth", "peer", "eth0",
              "netns", self._shell.pid)

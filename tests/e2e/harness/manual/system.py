@@ -40,7 +40,7 @@ class Service:
         lines = self._setting("Environment")
         for file in map(pathlib.Path, self._setting("EnvironmentFile")):
             lines += file.read_text("utf-8").splitlines() if file.exists() else []
-        variables = dict(line.split("=", 1) for line in lines)
+        variables = dict(line.split("=", 1) for line in lines if line and line[0] != "#")
         variables.setdefault("AWS_EC2_METADATA_DISABLED", "true")
         user, = self._setting("User")
         if not os.path.exists(variables["ETCD_DATA_DIR"]):
@@ -66,6 +66,8 @@ def systemctl(verb, *words):
     *options, name = words
     if options == ["--now"]:
         verb, options = {"enable": "start", "disable": "stop"}[verb], []
+    if verb in ("cat", "enable"):  # a service counts as installed once it has run
+        sys.exit(0 if Service(name).journal.exists() else f"no unit {name}")
     assert verb in ("start", "stop", "restart") and options in ([], ["--no-block"])
     if name == "kubelet":  # its restart leaves the pods alone
         assert verb == "restart"
@@ -96,6 +98,14 @@ def apt(verb, package):
     systemctl("restart", "etcdd")
 
 
+def apt_get(*words):
+    """A first installation, on a machine that has its settings already."""
+    *options, package = words
+    assert options == ["install", "--yes", "-o", "Dpkg::Options::=--force-confold"]
+    assert "/" in package and os.path.isfile(package)
+    systemctl("start", "--no-block", "etcdd")
+
+
 def _shell_of(host):
     return pathlib.Path(os.environ["MACHINES"], host.removeprefix("root@") + ".pid").read_text()
 
@@ -109,8 +119,7 @@ def ssh(*words):
 def scp(*words):
     *files, target = words
     assert target.endswith(":")
-    for file in files:
-        shutil.copy(file, f"/proc/{_shell_of(target[:-1])}/cwd")
+    subprocess.run(["cp", *files, f"/proc/{_shell_of(target[:-1])}/cwd/"], check=True)
 
 
 def make(target):
@@ -119,4 +128,4 @@ def make(target):
 
 
 if __name__ == "__main__":
-    globals()[sys.argv[1]](*sys.argv[2:])
+    globals()[sys.argv[1].replace("-", "_")](*sys.argv[2:])

@@ -14,6 +14,7 @@ settings=/etc/default/etcdd
 # last, so the run after an interrupted one still restarts the member.
 installed=/etc/etcdd/.installed.env
 started=/etc/etcdd/.started.env
+drop_in=/etc/systemd/system/etcdd.service.d/init-backup.conf
 secrets='server.key peer.secret backup.key backup.credentials'
 
 fail() {
@@ -59,13 +60,38 @@ check_nothing_is_lost() {
   fi
 }
 
-check_backup_directory() {
+check_no_etcd_runs() {
+  # The package etcd-is-etcdd gives our own service that name.
+  case $(readlink /etc/systemd/system/etcd.service) in */etcdd.service) return ;; esac
+  ! systemctl is-active etcd >/dev/null 2>&1 ||
+    fail "etcd runs on this machine, and a new member would take its ports without its data." \
+      "Follow docs/migration.md to keep the data, or run: systemctl disable --now etcd"
+}
+
+# Prints nothing unless the backup goes to a directory.
+backup_directory() {
   url=$(setting ETCD_BACKUP_URL)
-  case $url in *[%\']*) return ;; file:///*) ;; *) return ;; esac # it decodes no escapes
+  case $url in
+    file:///*[%\'\"\\]*)
+      fail "the backup's path has a percent sign, a quote or a backslash, which systemd would" \
+        "misread. Choose another directory for ETCD_BACKUP_URL in each etcdd.env."
+      ;;
+    file:///*) printf '%s\n' "${url#file://}" ;;
+  esac
+}
+
+check_backup_directory() {
   # It creates nothing: on an unmounted share, the backup would go to the member's own disk.
-  setpriv --reuid etcdd --regid etcdd --init-groups test -w "${url#file://}" ||
-    fail "the user etcdd (ID $(id -u etcdd)) cannot write to ${url#file://}. Mount the share," \
+  setpriv --reuid etcdd --regid etcdd --init-groups test -w "$backup" ||
+    fail "the user etcdd (ID $(id -u etcdd)) cannot write to $backup. Mount the share," \
       "and create that directory with this owner. The ID must be the same on all machines."
+}
+
+# The service's sandbox makes all other paths read-only. With the dash, the member also starts while
+# the share is not mounted.
+allow_backup_directory() {
+  install -d -m 755 "$(dirname $drop_in)"
+  printf '[Service]\nReadWritePaths="-%s"\n' "$backup" >$drop_in
 }
 
 # The rename keeps a running member from reading a partly written file.
@@ -90,11 +116,13 @@ check_folder
 name=$(setting ETCD_NAME)
 check_address
 check_nothing_is_lost
+[ -e $started ] || check_no_etcd_runs
+backup=$(backup_directory)
 
 # A backup on a share needs one user ID on all machines. If 379 is taken, systemd picks another.
 id etcdd >/dev/null 2>&1 || systemd-sysusers --inline 'u etcdd 379 "etcdd" /var/lib/etcdd'
 # A renewal must work while the share is away.
-[ -e $started ] || check_backup_directory
+[ -e $started ] || [ -z "$backup" ] || check_backup_directory
 
 install -d -m 755 /etc/default
 [ -d /etc/etcdd ] || install -d -m 755 /etc/etcdd
@@ -107,6 +135,8 @@ if $had_service && ! { same "$folder/etcdd.env" $started && same $settings $star
 fi
 put etcdd.env $settings
 put etcdd.env $installed
+if [ -n "$backup" ]; then allow_backup_directory; else rm -f $drop_in; fi
+systemctl daemon-reload
 
 # The package comes after the settings, so it never starts a cluster of one without TLS. With
 # --force-confold, dpkg keeps the settings and asks no question.

@@ -110,10 +110,16 @@ class TlsClusterPageTest(reader.PageTest):
         self.assert_refused(m, install.replace("m1", "m2"), "does not have the address 10.0.0.2")
         m.do("cp -r cluster/m1 part && rm part/backup.key")
         self.assert_refused(m, "sh part/install.sh etcdd_1.deb", "backup.key is missing")
+        m.do("printf $$ >/run/etcd.pid")  # the stand-in for systemctl then sees a running etcd
+        self.assert_refused(m, install, "etcd runs on this machine")
+        m.do("rm /run/etcd.pid && etcddutl init m1=10.0.0.1 --dir odd --backup-url file:///a%20b")
+        self.assert_refused(m, "sh odd/m1/install.sh etcdd_1.deb", "systemd would misread")
         self.assert_refused(m, install, "cannot write to /mnt/etcd")
         self.assertFalse(m.path("/etc/etcdd").exists())
 
         m.do("install -d -o etcdd /mnt/etcd && " + install)
+        self.assertIn('ReadWritePaths="-/mnt/etcd"',
+                      m.do("cat /etc/systemd/system/etcdd.service.d/*.conf"))
         m.do("echo ETCD_LOG_LEVEL=warn >>/etc/default/etcdd")
         m.do("etcddutl init m1=10.0.0.1 --dir other")
         installed = "sha256sum /etc/default/etcdd /etc/etcdd/*"

@@ -25,14 +25,14 @@ class Service:
     def _setting(self, key):
         return re.findall(rf"^{key}=-?(.*)", self._unit.replace("%H", os.uname().nodename), re.M)
 
-    def _runs(self):
+    def runs(self):
         return self._pid_file.exists() and os.path.exists(f"/proc/{self._pid_file.read_text()}")
 
     def start(self, block):
-        if not self._runs():
+        if not self.runs():
             self._spawn()
         while block and _READY not in self.journal.read_text("utf-8"):
-            if not self._runs():
+            if not self.runs():
                 sys.exit("the service failed")
             time.sleep(0.05)
 
@@ -56,14 +56,18 @@ class Service:
         self._pid_file.write_text(str(process.pid))
 
     def stop(self):
-        if self._runs():
+        if self.runs():
             os.kill(int(self._pid_file.read_text()), signal.SIGTERM)
-        while self._runs():
+        while self.runs():
             time.sleep(0.05)
 
 
 def systemctl(verb, *words):
+    if verb == "daemon-reload":  # each start reads the unit
+        return
     *options, name = words
+    if verb == "is-active":
+        sys.exit(0 if Service(name).runs() else 3)
     if options == ["--now"]:
         verb, options = {"enable": "start", "disable": "stop"}[verb], []
     if verb in ("cat", "enable"):  # a service counts as installed once it has run

@@ -138,7 +138,8 @@ class DownloadTest(unittest.TestCase):
 
     def test_a_changed_package_is_refused(self):
         self.package("main", "libtls1", "1", Source="tls", Homepage="changed")
-        self.assertRegex(self.download(code=1), "Hash Sum mismatch|unexpected size")
+        # The apt of Debian 13 does not name the reason for a local mirror.
+        self.assertRegex(self.download(code=1), r"Failed to fetch \S*libtls1_1")
         self.assertFalse(self.folder.exists())
 
     def test_a_failed_security_mirror_is_an_error(self):

@@ -254,10 +254,9 @@ void Http2Session::OnReset(const FrameHeader& frame) {
 
 // When a call is cancelled at once, gRPC's C core (Python, C++, Ruby, PHP) resets a stream whose
 // headers it has not sent (grpc/grpc#19655). etcd ignores that, and so do we. Lower streams stay
-// idle: their headers may follow. Before the first request the RFC's rule holds, since the GOAWAY
-// then ends no call that runs here.
+// idle: their headers may follow, even those of the connection's first call.
 void Http2Session::OnIdleStream(int32_t id) {
-  if (id % 2 == 0 || last_stream_ == 0) EndConnection(NGHTTP2_PROTOCOL_ERROR);
+  if (id % 2 == 0) EndConnection(NGHTTP2_PROTOCOL_ERROR);
 }
 
 void Http2Session::OnSettings(const FrameHeader& frame, std::string_view payload) {

@@ -1,5 +1,6 @@
 """Clients that misbehave, while another client goes on working."""
 
+import contextlib
 import random
 import resource
 import signal
@@ -113,6 +114,18 @@ class HostileClientTest(MemberTest):
 
         with ThreadPoolExecutor(6) as pool:
             self.assertEqual(set(pool.map(cancel_and_get, range(1500))), {b"v"})
+
+    def test_calls_cancelled_on_a_new_connection_end_no_other_call(self):
+        def connect_and_get(number):
+            with contextlib.closing(api.Client(self.m.endpoint)) as client:
+                wanted, *others = [client.Range.future(api.RangeRequest(key=b"k"))
+                                   for _ in range(3 + number % 12)]
+                for call in others:
+                    call.cancel()
+                return wanted.result(60).kvs[0].value
+
+        with ThreadPoolExecutor(3) as pool:
+            self.assertEqual(set(pool.map(connect_and_get, range(600))), {b"v"})
 
     def test_a_debug_line_names_the_client_that_broke_the_protocol(self):
         m = self.member("--log-level", "debug").start()

@@ -105,8 +105,8 @@ TEST(Http2ProtocolTest, WhatEndsTheConnection) {
       {"4.2 too long", Frame(NGHTTP2_DATA, 0, 1, std::string(kFrameBytesMax + 1, 'x')), 6},
       {"4.3 broken block", Frame(NGHTTP2_HEADERS, kEnd, 1, "\xff\xff\xff\xff\xff\xff"), 9},
       {"5.1 data on an idle stream", Frame(NGHTTP2_DATA, 0, 1, "x"), 1},
-      {"5.1 reset of an idle stream", Frame(NGHTTP2_RST_STREAM, 0, 1, Number(0)), 1},
-      {"5.1 window of an idle stream", Frame(NGHTTP2_WINDOW_UPDATE, 0, 1, Number(1)), 1},
+      {"5.1 reset of an even stream", Frame(NGHTTP2_RST_STREAM, 0, 2, Number(0)), 1},
+      {"5.1 window of an even stream", Frame(NGHTTP2_WINDOW_UPDATE, 0, 2, Number(1)), 1},
       {"5.1.1 even stream", RawClient::Headers(2, "/test.Echo/Hold"), 1},
       {"6.1 data for the connection", Frame(NGHTTP2_DATA, 0, 0, "x"), 1},
       {"6.1 padding", hold + Frame(NGHTTP2_DATA, NGHTTP2_FLAG_PADDED, 1, "\x05xxxx"), 1},
@@ -339,6 +339,16 @@ TEST(Http2ProtocolTest, ACallCancelledBeforeItsHeadersEndsNoOtherCall) {
   // No client opens an even stream.
   EXPECT_THAT(client.Complaints(Frame(NGHTTP2_RST_STREAM, 0, 2, Number(8))),
               ElementsAre("goaway 1"));
+}
+
+TEST(Http2ProtocolTest, AResetMayOvertakeTheFirstCallOfAConnection) {
+  RawClient client;
+  const auto frames = client.Exchange(Frame(NGHTTP2_RST_STREAM, 0, 3, Number(8)) +
+                                      Frame(NGHTTP2_WINDOW_UPDATE, 0, 3, Number(1)) +
+                                      RawClient::Headers(1, "/test.Echo/Unary") +
+                                      Frame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, Framed("x")));
+  ASSERT_EQ(frames.size(), 3u);
+  EXPECT_EQ(frames[1].payload, Framed("x"));
 }
 
 TEST(Http2ProtocolTest, ResetsOfIdleStreamsAreLimited) {

@@ -66,9 +66,19 @@ void FindGap(const RecoveryRequest& request, RecoveryPlan& plan) {
 
 std::string LeftBehindText(const archive::Catalog& catalog, const Timeline& timeline) {
   std::string text;
-  for (const Timeline* ancestor : archive::SupersededAncestors(catalog, timeline)) {
+  const Timelines ancestors = archive::SupersededAncestors(catalog, timeline);
+  for (size_t at = 0; at < ancestors.size(); ++at) {
+    const Timeline* ancestor = ancestors[at];
     const Origin* child = archive::LeftBehindBy(catalog, *ancestor);
     if (child == nullptr) continue;
+    // After several restores from one timeline, only that of this cluster counts.
+    const std::vector<Origin>& own =
+        (at + 1 < ancestors.size() ? *ancestors[at + 1] : timeline).origins;
+    if (child->reason == Origin::Reason::kRestore && !own.empty() &&
+        own.front().reason == Origin::Reason::kRestore && own.front().parent == ancestor->id) {
+      child = &own.front();
+      if (child->branch_index >= ancestor->newest.index) continue;
+    }
     absl::StrAppend(&text, text.empty() ? "" : "; ", "the cluster was ",
                     child->reason == Origin::Reason::kForced ? "forced" : "restored",
                     " at revision ", child->branch_revision, ", and timeline ", ancestor->id.Name(),

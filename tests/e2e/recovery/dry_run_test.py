@@ -227,6 +227,21 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
                          ["lost-writes", "accept-loss"])
         self.is_green(stale)
 
+    def test_a_second_restore_is_reported_with_its_own_revision(self):
+        one = self.archiving()
+        for key in b"a", b"b", b"c":
+            self.put(one, key)
+        one.terminate()
+        [old] = self.timelines()
+        for revision in 2, 3:
+            place = self.path(f"at-{revision}")
+            self.tool("backup", "restore", self.url, "--timeline", old["name"], "--revision",
+                      revision, "--data-dir", place)
+            back = self.archiving(data_dir=place)
+            self.assertIn(f"restored at revision {revision},",
+                          self.warns(back, "backup_left_behind"))
+            back.terminate()
+
     def test_a_restore_passes_an_empty_last_file_and_clears_the_corrupt_alarm(self):
         one = self.archiving()
         self.put(one, b"kept")

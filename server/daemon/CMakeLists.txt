@@ -21,6 +21,7 @@ etcdd_library(
     upkeep.cc
     audit_log.cc
     space_wait.cc
+    missing_mount.cc
   HEADERS
     backup.h
     audit_log.h
@@ -28,6 +29,7 @@ etcdd_library(
     daemon.h
     directory_watch.h
     disk_space.h
+    missing_mount.h
     root_user.h
     space_wait.h
     start_line.h

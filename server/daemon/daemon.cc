@@ -32,6 +32,7 @@
 #include "server/daemon/disk_space.h"
 #include "server/daemon/host.h"
 #include "server/daemon/memory.h"
+#include "server/daemon/missing_mount.h"
 #include "server/daemon/probe_server.h"
 #include "server/daemon/root_user.h"
 #include "server/daemon/space_wait.h"
@@ -57,6 +58,7 @@
 #include "server/net/event_loop.h"
 #include "server/os/process_metrics.h"
 #include "server/process/processors.h"
+#include "server/process/service_manager.h"
 #include "server/process/signals.h"
 #include "server/process/system.h"
 #include "server/rpc/services.h"
@@ -140,6 +142,8 @@ class Daemon {
 
   absl::Status Open() {
     LogStartLine(config_, dir_);
+    SetServiceStatus("this member locks and opens its data directory");
+    ETCDD_RETURN_IF_ERROR(CheckDisksAreMounted(*fs_, dir_));
     memory_.Log();
     memory_.LimitRequests(&config_);
     ETCDD_ASSIGN_OR_RETURN(connections_max_, MakeRoomForConnections());
@@ -160,6 +164,7 @@ class Daemon {
   // Turns the loop until the others' hashes are there. An error: this member must not serve.
   absl::Status CheckAtStart() {
     constexpr absl::Duration kCheckTurnMax = absl::Milliseconds(100);
+    SetServiceStatus("this member compares its data with that of the other members");
     std::optional<absl::Status> checked;
     corruption_checker_->CheckAtStart([&checked](absl::Status status) { checked = status; });
     while (!checked.has_value()) loop_.RunTurn(kCheckTurnMax);
@@ -323,7 +328,17 @@ class Daemon {
                            [this] { ServeClients(); });
     });
     serving_ = true;
+    ShowWaitForCluster();
     loop_.Run();
+  }
+
+  void ShowWaitForCluster() {
+    if (server_->ready()) return;
+    SetServiceStatus(server_->has_leader()
+                         ? "this member has found the leader, and catches up with it"
+                         : "this member waits for a quorum: a majority of the voters must run and "
+                           "reach each other at their peer URLs");
+    loop_.PostAfter(absl::Seconds(1), [this] { ShowWaitForCluster(); });
   }
 
   void ServeClients() {
@@ -353,6 +368,7 @@ class Daemon {
 
   static void TellReady() {
     ETCDD_LOG(kInfo, "notifying init daemon");
+    SetServiceStatus("");
     NotifyServiceManager("READY=1", [](const absl::Status& told) {
       if (told.ok()) {
         ETCDD_LOG(kInfo, "successfully notified init daemon");
@@ -525,6 +541,7 @@ int RunDaemon(const Config& config) {
     ETCDD_LOG(kFatal, "failed to set failpoints", {base::LogField(failpoints.status())});
     return 1;
   }
+  const std::unique_ptr<base::Strand> status_thread = StartSendingServiceStatus();
   return DaemonProcess(&config).Run();
 }
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <string>
 #include <utility>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "server/base/log.h"
+#include "server/base/text/kernel_files.h"
 #include "server/base/threads/arenas.h"
 #include "server/member/memory_accounting.h"
 #include "server/process/processors.h"
@@ -68,6 +70,17 @@ MemoryLimit OrPartOfMachine(MemoryLimit found) {
   struct sysinfo machine {};
   if (found.bytes != 0 || sysinfo(&machine) != 0) return found;
   return {OwnPartOfMachine(uint64_t{machine.totalram} * machine.mem_unit), "sysinfo"};
+}
+
+// Empty if there is none. systemd separates several directories with colons.
+std::string FindLimitFile(base::FileSystem& fs) {
+  const char* const directories = std::getenv("RUNTIME_DIRECTORY");
+  if (directories == nullptr) return "";
+  for (const absl::string_view directory : absl::StrSplit(directories, ':', absl::SkipEmpty())) {
+    std::string path = base::JoinPath(std::string(directory), "memory-limit");
+    if (fs.Exists(path)) return path;
+  }
+  return "";
 }
 
 }  // namespace
@@ -168,8 +181,24 @@ void DaemonMemory::LimitRequests(Config* config) const {
   config->request_bytes_max = memory.request_bytes_max;
 }
 
+MemoryLimit DaemonMemory::ReadAnnouncedLimit() {
+  const std::string path = FindLimitFile(fs_);
+  const uint64_t bytes = path.empty() ? 0 : ParseMemorySize(base::ReadKernelFile(fs_, path));
+  if (path.empty() || bytes >= kMemoryLimitBytesMin) {
+    invalid_announcements_ = 0;
+  } else if (++invalid_announcements_ == 2) {  // the first reading may see a half-written file
+    ETCDD_LOG(kWarn,
+              "ignoring the memory limit file; it must be readable, and hold a size of at least "
+              "128M, such as 512M or 2G",
+              {{"path", path}});
+  }
+  return {bytes >= kMemoryLimitBytesMin ? bytes : 0, path};
+}
+
 void DaemonMemory::Renew(LocalMember* server, base::Strand* loop) {
-  const MemoryLimit limit = Find();
+  MemoryLimit limit = Find();
+  const MemoryLimit announced = ReadAnnouncedLimit();
+  if (announced.bytes != 0 && announced.bytes < limit.bytes) limit = announced;
   if (limit.bytes == 0 || limit.bytes == budget().limit_bytes) return;
   const MemoryBudget now = Divide(limit.bytes);
   {

@@ -54,6 +54,9 @@ class DaemonMemory {
 
  private:
   MemoryLimit Find() const;
+  // The limit in $RUNTIME_DIRECTORY/memory-limit, if any. With that file, an operator lets the
+  // member shrink first. The kernel kills or stalls a process that is above its cgroup's new limit.
+  MemoryLimit ReadAnnouncedLimit();
   MemoryBudget Divide(uint64_t limit_bytes) const;
   static void LogDivision(const MemoryBudget& budget, const std::string& source);
   // These two run on `strand_`, which a busy loop does not hold up. Renew reads the limit again.
@@ -69,6 +72,7 @@ class DaemonMemory {
   uint64_t other_bytes_ = 0;       // of the pool, beside values, in the last round
   uint64_t other_bytes_peak_ = 0;  // since freed memory was given back
   int low_rounds_ = 0;             // in a row, far below that peak
+  int invalid_announcements_ = 0;  // readings in a row
   std::atomic<bool> stopped_ = false;
   std::unique_ptr<base::Strand> strand_;
 };

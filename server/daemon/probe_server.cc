@@ -8,6 +8,7 @@
 #include "server/base/log.h"
 #include "server/daemon/tls.h"
 #include "server/http/response.h"
+#include "server/process/service_manager.h"
 
 namespace etcdd::server {
 
@@ -34,6 +35,7 @@ net::Http1Response AnswerWithoutServer(const net::Http1Request& request, std::st
 }
 
 void ProbeServer::Show(std::string_view reason) {
+  SetServiceStatus(reason);
   if (closed_) return;
   if (!loop_.has_value()) loop_.emplace(clock_);
   loop_->Post([this, text = std::string(reason)] { reason_ = text; });

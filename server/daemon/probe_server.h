@@ -31,8 +31,9 @@ class ProbeServer {
   ProbeServer& operator=(const ProbeServer&) = delete;
 
   // The first call binds the URLs. It only logs a failure, which the member's start will meet too.
+  // systemd gets the reason as well.
   void Show(std::string_view reason);
-  // The URLs are free when it returns. Show does nothing afterwards.
+  // The URLs are free when it returns. Show does not bind them again.
   void Close();
 
  private:

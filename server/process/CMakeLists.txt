@@ -5,10 +5,12 @@ etcdd_library(
     processors.cc
     signals.cc
     system.cc
+    service_manager.cc
   HEADERS
     processors.h
     signals.h
     system.h
+    service_manager.h
   DEPENDS
     absl::any_invocable
     absl::status

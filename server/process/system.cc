@@ -3,16 +3,13 @@
 #include <linux/capability.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <cstdint>
-#include <cstdlib>
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
@@ -20,7 +17,6 @@
 #include "server/base/disk/volume.h"
 #include "server/base/seccomp.h"
 #include "server/net/front_door.h"
-#include "server/os/detached.h"
 
 namespace etcdd::server {
 namespace {
@@ -45,30 +41,6 @@ bool MayLockAnything() {
   __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3] = {};
   if (!base::MayCall(SYS_capget) || ::syscall(SYS_capget, &header, data) != 0) return false;
   return (data[0].effective & (1u << CAP_IPC_LOCK)) != 0;
-}
-
-// ResourceExhausted: the socket is full, and `flags` forbid to wait.
-absl::Status SendToServiceManager(const std::string& message, int flags) {
-  const char* const path = std::getenv("NOTIFY_SOCKET");
-  if (path == nullptr || *path == '\0') return absl::OkStatus();
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  const size_t length = std::strlen(path);
-  if (length >= sizeof address.sun_path) {
-    return absl::InvalidArgumentError(absl::StrCat("NOTIFY_SOCKET is too long: ", path));
-  }
-  std::memcpy(address.sun_path, path, length);
-  if (address.sun_path[0] == '@') address.sun_path[0] = '\0';  // an abstract address
-  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return absl::UnavailableError(absl::StrCat("socket: ", std::strerror(errno)));
-  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);
-  const ssize_t sent = ::sendto(fd, message.data(), message.size(), MSG_NOSIGNAL | flags,
-                                reinterpret_cast<const sockaddr*>(&address), size);
-  const int error = errno;
-  ::close(fd);
-  if (sent == static_cast<ssize_t>(message.size())) return absl::OkStatus();
-  if (error == EAGAIN) return absl::ResourceExhaustedError("the socket is full");
-  return absl::UnavailableError(absl::StrCat("sendto ", path, ": ", std::strerror(error)));
 }
 
 }  // namespace
@@ -105,15 +77,6 @@ absl::Status LockMemory() {
 
 uint64_t DiskFreeBytes(const std::string& path) {
   return base::VolumeFreeBytes(path.c_str()).value_or(UINT64_MAX);
-}
-
-void NotifyServiceManager(const std::string& message,
-                          const std::function<void(const absl::Status&)>& done) {
-  const absl::Status sent = SendToServiceManager(message, MSG_DONTWAIT);
-  if (!absl::IsResourceExhausted(sent)) return done(sent);
-  const absl::Status started =
-      os::RunDetached([message, done] { done(SendToServiceManager(message, /*flags=*/0)); });
-  if (!started.ok()) done(started);
 }
 
 }  // namespace etcdd::server

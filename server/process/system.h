@@ -1,13 +1,11 @@
 #pragma once
 
-// What the daemon asks of the machine around it: file descriptors, locked memory, room on the disk,
-// and the ear of the service manager.
+// What the daemon asks of the machine around it: file descriptors, locked memory and disk space.
 //
 // Thread-safe.
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -26,11 +24,5 @@ absl::Status LockMemory();
 
 // What this process may still write to the disk that `path` is on; UINT64_MAX: it cannot be told.
 uint64_t DiskFreeBytes(const std::string& path);
-
-// Sends a message such as "READY=1" to the socket that systemd names in NOTIFY_SOCKET, without
-// waiting for a socket that is full. `done` runs within the call, or later on another thread; it
-// gets OK as well when there is no socket.
-void NotifyServiceManager(const std::string& message,
-                          const std::function<void(const absl::Status&)>& done);
 
 }  // namespace etcdd::server

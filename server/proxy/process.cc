@@ -6,6 +6,7 @@
 
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/process/service_manager.h"
 #include "server/process/system.h"
 
 namespace etcdd::proxy {

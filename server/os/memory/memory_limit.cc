@@ -3,7 +3,9 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
+#include "server/base/abseil.h"
 #include "server/base/text/kernel_files.h"
 #include "server/os/memory/control_groups.h"
 
@@ -45,6 +47,16 @@ MemoryLimit FindGroupLimit(base::FileSystem& fs) {
   MemoryLimit limit;
   for (const ControlGroup& group : OwnControlGroups("memory", fs)) TakeLimitOf(fs, group, &limit);
   return limit;
+}
+
+uint64_t ParseMemorySize(std::string_view text) {
+  absl::string_view size = absl::StripAsciiWhitespace(Abseil(text));
+  if (size.empty()) return 0;
+  const size_t unit = std::string_view("KMGT").find(size.back());
+  const size_t shift = unit == std::string_view::npos ? 0 : 10 * (unit + 1);
+  if (shift != 0) size.remove_suffix(1);
+  uint64_t number = 0;
+  return absl::SimpleAtoi(size, &number) && number < (kNoLimitBytes >> shift) ? number << shift : 0;
 }
 
 MemoryLimit FindMemoryLimit(base::FileSystem& fs) {

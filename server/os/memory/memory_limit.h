@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "server/base/file_system.h"
 
@@ -21,6 +22,9 @@ struct MemoryLimit {
 MemoryLimit FindMemoryLimit(base::FileSystem& fs);
 // What the control groups allow: the kernel ends processes that take more.
 MemoryLimit FindGroupLimit(base::FileSystem& fs);
+
+// Parses a size as systemd writes it: a whole number, and optionally K, M, G or T. 0: it is none.
+uint64_t ParseMemorySize(std::string_view text);
 
 // The part of the machine's memory that a member takes when nothing limits it: others live there
 // too.

@@ -169,29 +169,42 @@ class SystemdTest(MemberTest):
         heard.settimeout(member.PATIENCE_SECONDS)
         return heard, {**os.environ, "NOTIFY_SOCKET": path}
 
+    def hear(self, heard, text):
+        """Waits for a message with this text. Returns the earlier ones, which must be statuses."""
+        earlier = []
+        while text not in (message := heard.recv(4096)):
+            self.assertRegex(message, rb"\ASTATUS=.*\Z")
+            earlier.append(message)
+        return earlier
+
     def test_ready_and_stopping_are_told(self):
         m = self.member()
         heard, environment = self.listener(m)
         m.launch(env=environment)
-        self.assertEqual(heard.recv(100), b"READY=1")
+        self.hear(heard, b"READY=1")
         m.wait_for_log(m.ready)  # another thread writes the log
         self.client(m).put(b"k", b"v")
         self.assertEqual(m.terminate(), 0)
         self.assertEqual(heard.recv(100), b"STOPPING=1")
 
-    def test_without_a_quorum_nothing_is_told(self):
+    def test_without_a_quorum_only_the_reason_is_told(self):
         cluster = member.Cluster(2)
         self.addCleanup(cluster.stop)
         first, second = cluster.members
         heard, environment = self.listener(first)
         first.launch(env=environment)
-        first.wait_for_log("starting etcd server")
-        heard.settimeout(2)
-        with self.assertRaises(socket.timeout):
-            heard.recv(100)
+        self.hear(heard, b"STATUS=this member waits for a quorum")
         second.launch()
-        heard.settimeout(member.PATIENCE_SECONDS)
-        self.assertEqual(heard.recv(100), b"READY=1")
+        self.assertEqual(self.hear(heard, b"READY=1")[-1], b"STATUS=")
+
+    def test_an_empty_member_tells_why_it_founds_no_cluster(self):
+        cluster = member.Cluster(2)
+        self.addCleanup(cluster.stop)
+        first = cluster.members[0]
+        heard, environment = self.listener(first)
+        first.args += ["--initial-cluster-state=auto", "--initial-cluster-token=" + "x" * 32]
+        first.launch(env=environment)
+        self.hear(heard, b": no answer")
 
     def test_a_socket_that_nobody_reads_is_logged(self):
         m = self.member().start(env={**os.environ, "NOTIFY_SOCKET": "/no/such/socket"})

@@ -2,6 +2,8 @@
 
 import concurrent.futures
 import json
+import os
+import pathlib
 import random
 import re
 import socket
@@ -162,6 +164,25 @@ class MemoryTest(ClusterTest):
         self.assertTrue(all(self.in_parallel(
             lambda client, n: client.value(b"key%d" % n) == value(n, 0), range(0, 3000, 20))[0]))
         self.assertEqual(group.kills(), 0)
+
+    def test_a_limit_that_is_announced(self):
+        m = self.member("--memory-limit-bytes", str(2048 * MIB), "--enable-pprof")
+        m.start(env={**os.environ, "RUNTIME_DIRECTORY": f"{m.scratch}/other:{m.scratch}"})
+        file = pathlib.Path(m.scratch, "memory-limit")
+
+        def await_limit(mib):
+            self.until(f"{mib} MiB", lambda: json.loads(
+                fetch(m.port, "/debug/vars")[2])["memory"]["limit"] == mib * MIB)
+
+        for text, mib in ("256M\r\n", 256), ("4G", 2048), ("1G\n", 1024), ("256\n", 2048):
+            file.write_text(text, "ascii")
+            await_limit(mib)
+        m.wait_for_log("ignoring the memory limit file; it must be readable, and hold a size of at "
+                       "least 128M, such as 512M or 2G")
+        file.write_text(str(200 * MIB), "ascii")
+        await_limit(200)
+        file.unlink()
+        await_limit(2048)
 
     def test_who_holds_how_much(self):
         limit = 256 * MIB

@@ -99,6 +99,32 @@ class VolumesTest(backup_case.BackupTest, RepairCase):
             m.kill()
             self.assert_serves(m.start())
 
+    def test_no_empty_start_while_a_disk_of_fstab_is_not_mounted(self):
+        for flag, below in ("--data-dir", ""), ("--data-dir", "/./deeper/"), ("--wal-dir", "/wal"):
+            with self.subTest(flag=flag, below=below):
+                etc, top = self.new_dir(), self.new_dir()
+                point = top + "/my disk"
+                os.mkdir(point)
+                os.symlink(point, top + "/link")
+                with open(etc + "/fstab", "w", encoding="ascii") as fstab:
+                    fstab.write(f"# disks\n/dev/a {top}/my ext4 nofail\n"
+                                f"/dev/b\t{top}/my\\040disk/ ext4 nofail 0 2\n")
+                m = self.member(flag, top + "/link" + below, prefix=[
+                    "unshare", "--mount", "sh", "-c", f'mount --bind {etc} /etc && exec "$@"', "-"])
+                self.assert_stops(m, f"{point}/ is in /etc/fstab but is not mounted")
+                os.remove(etc + "/fstab")
+                os.makedirs(etc + "/systemd/system")
+                with open(etc + "/systemd/system/my.mount", "w", encoding="ascii") as unit:
+                    unit.write(f"[Mount]\n#Where={top}\nWhere = {point}\r\n")
+                self.assert_stops(m, f"{point}/ is in /etc/systemd/system/my.mount but is not")
+                self.assertEqual(os.listdir(point), [])
+                self.mount("--bind", point, point)
+                self.client(m.start()).put(b"k", b"v")
+                m.terminate()
+                subprocess.run(["umount", point], check=True)  # the files stay
+                self.assertEqual(self.client(m.start()).value(b"k"), b"v")
+                m.terminate()
+
     def test_restore_import_and_salvage(self):
         old, backup = self.source()
         for command, layouts in (

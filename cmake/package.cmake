@@ -62,7 +62,7 @@ set(CPACK_DEBIAN_ETCDD_PACKAGE_RECOMMENDS ca-certificates)
 set(CPACK_DEBIAN_ETCDD_PACKAGE_SUGGESTS etcd-client)
 set(CPACK_DEBIAN_ETCDD_PACKAGE_CONTROL_EXTRA
     ${debian}/conffiles ${debian}/config ${debian}/postinst ${debian}/prerm ${debian}/postrm
-    ${debian}/templates)
+    ${debian}/preinst ${debian}/templates)
 
 set(CPACK_DEBIAN_NAMES_PACKAGE_NAME etcd-is-etcdd)
 set(CPACK_DEBIAN_NAMES_PACKAGE_ARCHITECTURE all)

@@ -4,7 +4,7 @@
 #   sh install.sh [PACKAGE.deb]
 #
 # Leave out the package if the service is installed already. You can run the script again at any
-# time. It overwrites no secret, and restarts the member only if its settings have changed.
+# time. It overwrites no secret, and restarts the member only for new settings or a new program.
 set -eu
 
 folder=$(dirname -- "$0")
@@ -14,7 +14,6 @@ settings=/etc/default/etcdd
 # last, so the run after an interrupted one still restarts the member.
 installed=/etc/etcdd/.installed.env
 started=/etc/etcdd/.started.env
-drop_in=/etc/systemd/system/etcdd.service.d/init-backup.conf
 secrets='server.key peer.secret backup.key backup.credentials'
 
 fail() {
@@ -26,6 +25,9 @@ fail() {
 same() { [ -e "$1" ] && [ -e "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
 
 setting() { sed -n "s/^$1=//p" "$folder/etcdd.env" | tail -n 1 | sed "s/^['\"]\(.*\)['\"]\$/\1/"; }
+
+# Prints 0 if the member does not run.
+member_process() { systemctl show --value --property MainPID etcdd; }
 
 check_folder() {
   for file in etcdd.env ca.crt server.crt $secrets; do
@@ -62,20 +64,36 @@ check_nothing_is_lost() {
 
 check_no_etcd_runs() {
   # The package etcd-is-etcdd gives our own service that name.
-  case $(readlink /etc/systemd/system/etcd.service) in */etcdd.service) return ;; esac
-  ! systemctl is-active etcd >/dev/null 2>&1 ||
-    fail "etcd runs on this machine, and a new member would take its ports without its data." \
-      "Follow docs/migration.md to keep the data, or run: systemctl disable --now etcd"
+  [ "$(systemctl show --value --property Id etcd)" != etcdd.service ] || return 0
+  if systemctl is-active etcd >/dev/null 2>&1 || systemctl is-enabled etcd >/dev/null 2>&1 ||
+    grep -sqx etcd /proc/[0-9]*/comm; then
+    fail "etcd runs on this machine or starts at boot. A new member would take its ports" \
+      "without its data. Follow docs/migration.md to keep the data, or run:" \
+      "systemctl disable --now etcd"
+  fi
+}
+
+check_ports_are_free() {
+  [ "$(member_process)" = 0 ] || return 0
+  for variable in ETCD_LISTEN_CLIENT_URLS ETCD_LISTEN_PEER_URLS; do
+    port=$(setting $variable | sed -n 's|,.*||; s|.*:\([0-9][0-9]*\)$|\1|p')
+    # 0A is the state LISTEN.
+    ! grep -sqE ":$(printf %04X "${port:-0}") 0+:0000 0A" /proc/net/tcp /proc/net/tcp6 ||
+      fail "another program listens on port $port, and the member would take that port when it" \
+        "pauses. Remove that program, or give init --client-port and --peer-port."
+  done
 }
 
 # Prints nothing unless the backup goes to a directory.
 backup_directory() {
   url=$(setting ETCD_BACKUP_URL)
   case $url in
-    file:///*[%\'\"\\]*)
-      fail "the backup's path has a percent sign, a quote or a backslash, which systemd would" \
-        "misread. Choose another directory for ETCD_BACKUP_URL in each etcdd.env."
+    file:///home/* | file:///root/* | file:///tmp/* | file:///var/tmp/* | file:///usr/* | \
+      file:///etc/* | file:///boot/*)
+      fail "the service's sandbox cannot write to ${url#file://}. Mount the share elsewhere, such" \
+        "as below /mnt, and change ETCD_BACKUP_URL in each etcdd.env."
       ;;
+    file:///*%*) env printf '%b\n' "$(printf %s "${url#file://}" | sed 's/%/\\x/g')" ;;
     file:///*) printf '%s\n' "${url#file://}" ;;
   esac
 }
@@ -85,13 +103,6 @@ check_backup_directory() {
   setpriv --reuid etcdd --regid etcdd --init-groups test -w "$backup" ||
     fail "the user etcdd (ID $(id -u etcdd)) cannot write to $backup. Mount the share," \
       "and create that directory with this owner. The ID must be the same on all machines."
-}
-
-# The service's sandbox makes all other paths read-only. With the dash, the member also starts while
-# the share is not mounted.
-allow_backup_directory() {
-  install -d -m 755 "$(dirname $drop_in)"
-  printf '[Service]\nReadWritePaths="-%s"\n' "$backup" >$drop_in
 }
 
 # The rename keeps a running member from reading a partly written file.
@@ -117,6 +128,7 @@ name=$(setting ETCD_NAME)
 check_address
 check_nothing_is_lost
 [ -e $started ] || check_no_etcd_runs
+[ -e $started ] || check_ports_are_free
 backup=$(backup_directory)
 
 # A backup on a share needs one user ID on all machines. If 379 is taken, systemd picks another.
@@ -130,31 +142,36 @@ for file in $secrets ca.crt server.crt; do
   [ ! -e "$folder/$file" ] || put "$file" "/etc/etcdd/$file"
 done
 restart=false
-if $had_service && ! { same "$folder/etcdd.env" $started && same $settings $started; }; then
+if ! { same "$folder/etcdd.env" $started && same $settings $started; }; then
   restart=true
 fi
 put etcdd.env $settings
 put etcdd.env $installed
-if [ -n "$backup" ]; then allow_backup_directory; else rm -f $drop_in; fi
 systemctl daemon-reload
 
 # The package comes after the settings, so it never starts a cluster of one without TLS. With
 # --force-confold, dpkg keeps the settings and asks no question.
 if [ -n "$package" ]; then
+  export ETCDD_DO_NOT_START=yes
   DEBIAN_FRONTEND=noninteractive apt-get install --yes -o Dpkg::Options::=--force-confold \
     "$(realpath -- "$package")"
 fi
 
-systemctl enable etcdd
-# A first start must not wait, because the cluster forms only when all members run. A later restart
-# waits, so that a loop over the machines stops one member at a time.
-if ! $restart; then
-  systemctl start --no-block etcdd
-elif [ -e $started ]; then
-  echo "Restarting $name, because its settings have changed."
-  systemctl restart etcdd
-else
+case $(readlink "/proc/$(member_process)/exe") in *' (deleted)') restart=true ;; esac
+
+if [ ! -e $started ] || ! $had_service; then
+  [ ! -d /var/lib/etcdd/member ] ||
+    echo "Note: /var/lib/etcdd has data. If $name does not join, see: systemctl status etcdd"
+  systemctl enable etcdd
+  # A first start must not wait, because the cluster forms only when all members run.
   systemctl restart --no-block etcdd
+elif [ "$(systemctl is-active etcdd)" = inactive ]; then
+  # It may be a voter of the old site after a failover.
+  echo "Note: $name was stopped, and stays so. To start it, run: systemctl enable --now etcdd"
+elif $restart; then
+  # This waits, so that a loop over the machines stops one member at a time.
+  echo "Restarting $name, because its settings or its program have changed."
+  systemctl restart etcdd
 fi
 put etcdd.env $started
 echo "Installed $name. To read its log, run: journalctl -u etcdd"

@@ -75,6 +75,8 @@ class PackageTest(case.ClusterTest):
 
     def wait_for_boot(self):
         self.on_machine("until systemctl -q is-active multi-user.target; do sleep 0.2; done")
+        # That target does not wait for the member.
+        self.on_machine("while systemctl list-jobs | grep -q etcdd; do sleep 0.2; done")
 
     def on_machine(self, command):
         return image.run("docker", "exec", self.machine, "bash", "-ec", command)
@@ -121,9 +123,14 @@ class PackageTest(case.ClusterTest):
         self.apt("install etcd-server etcd-client")
         self.on_machine("etcdctl put k v")
         self.apt("install /packages/etcdd.deb")
-        commands = re.search(r"### From Debian's.*?\n\n(    .*?)\n\n", page.read("docs/install.md"),
-                             re.DOTALL).group(1)
-        self.on_machine(commands)
+        self.on_machine("systemctl stop etcd && ! systemctl is-enabled etcdd")
+        self.on_machine("! systemctl start etcdd")
+        migrate = next(command.text for command in page.parse(page.read("docs/install.md"))
+                       if command.heading.startswith("From Debian's"))
+        self.on_machine(migrate)
+        self.assertEqual(self.on_machine(f"! {migrate}"), "etcdd has data already")
+        self.apt("remove etcdd")
+        self.apt("install /packages/etcdd.deb")
         image.run("docker", "restart", self.machine)
         self.wait_for_boot()
         self.on_machine("systemctl is-active etcdd && ! systemctl is-active etcd")
@@ -144,7 +151,8 @@ class PackageTest(case.ClusterTest):
         self.assertEqual(self.on_machine("etcdctl get greeting"), "greeting\nhello")
 
     def test_names_of_etcd_and_the_unit(self):
-        self.apt("install /packages/etcdd.deb etcd-server")
+        self.apt("install /packages/etcdd.deb")
+        self.apt("install etcd-server")
         self.on_machine("systemctl stop etcd && systemctl restart etcdd")
         self.apt("install /packages/etcd-is-etcdd.deb")
         self.on_machine("systemctl is-active etcdd")

@@ -72,10 +72,11 @@ def stored(pod, find):
 class Writer:
     """Puts one new key after another, through the pods of `endpoints()` in turn."""
 
-    def __init__(self, endpoints, find):
+    def __init__(self, endpoints, find, pause_seconds=0.1):
         self.acknowledged = []  # (key, revision); the value is the key
         self.longest_gap = 0  # seconds between two acknowledgements
         self._endpoints, self._find = endpoints, find
+        self._pause_seconds = pause_seconds
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._write)
         self._thread.start()
@@ -83,7 +84,7 @@ class Writer:
     def _write(self):
         clients, last = {}, None
         for number in itertools.count():
-            if self._stop.wait(0.1):
+            if self._stop.wait(self._pause_seconds):
                 break
             if not (ready := self._endpoints()):
                 continue
@@ -91,7 +92,7 @@ class Writer:
             try:
                 if pod not in clients:
                     clients[pod] = Client(pod, self._find)
-                reply = clients[pod].put(key, key, timeout=1)
+                reply = clients[pod].put(key, key, timeout=10 * self._pause_seconds)
                 now = time.monotonic()
                 self.longest_gap, last = max(self.longest_gap, now - (last or now)), now
                 self.acknowledged.append((key, reply.header.revision))
@@ -105,13 +106,15 @@ class Writer:
         self._stop.set()
         self._thread.join()
 
-    def check(self, running):
-        """Writes go on, these pods are voters, no other member exists, and nothing is lost."""
+    def check(self, running, learners=()):
+        """Writes go on, these pods are voters, the only other members are the learners of these
+        names, and nothing is lost."""
         goal = len(self.acknowledged) + 5
         pods.until("more writes", lambda: len(self.acknowledged) >= goal)
         for pod in running:
             assert not pod.restarts, f"{pod.name} has ended by itself, or failed a probe"
             listed = [(each.name, each.isLearner) for each in members(pod, self._find)]
-            assert listed == [(each.name, False) for each in running], listed
+            assert sorted(listed) == sorted([(each.name, False) for each in running]
+                                            + [(name, True) for name in learners]), listed
             lost = set(self.acknowledged) - stored(pod, self._find)
             assert not lost, f"{pod.name} has lost writes: {sorted(lost)[:10]}"

@@ -9,7 +9,6 @@ import shutil
 
 import yaml
 
-import api
 import backup_case
 import bitnami
 import clients
@@ -41,25 +40,6 @@ class AvailabilityTest(ReleaseTest):
         for number in range(1, 11):
             self.roll(f"rollout {number}", setting("podAnnotations.rollout", str(number)))
 
-    def test_a_release_of_1_0_0(self):
-        node = self.cluster.node
-        folder, tag = node.folder / "1.0.0", f"{node.image}:1.0.0"
-        folder.mkdir()
-        image.run("git", "archive", f"--output={folder}/old.tar", RELEASE_1_0_0, "packaging/helm",
-                  "docker/monitoring", cwd=image.ROOT)
-        image.run("tar", "-xf", "old.tar", cwd=folder)
-        shutil.copy(released.program(RELEASE_1_0_0), folder)
-        (folder / "Dockerfile").write_text(f"FROM {node.image}\nCOPY etcdd /usr/local/bin/\n")
-        image.run("docker", "build", "--tag", tag, folder)
-        self.addCleanup(image.remove, tag)
-        self.install(setting("image.tag", "1.0.0"), chart=folder / "packaging/helm/etcdd")
-        self.roll("upgrade", setting("image.tag", "latest"))
-        self.lose_volume(1)
-        self.resize(4, 3)
-        with self.step("roll back"):  # that chart does not wait for DNS
-            self.run_helm("rollback", "1", "--wait")
-        self.assert_strangers_are_refused()
-
     def test_from_auto_tls_to_a_peer_secret_and_its_rotation(self):
         self.install(setting("auth.peer", AUTO_TLS))
         self.roll("add the secret", setting("auth.peerSecret.enabled", True))
@@ -70,6 +50,52 @@ class AvailabilityTest(ReleaseTest):
             self.call("PATCH", "Secret", name, {"stringData": {"peer-secret": text}})
             self.roll(step, setting("podAnnotations.rotation", step))
         self.lose_volume(0)
+
+
+class Chart100Test(ReleaseTest):
+    """Revision 1 has the chart and the server of 1.0.0. That chart does not wait for DNS."""
+
+    def setUp(self):
+        super().setUp()
+        node = self.cluster.node
+        folder, tag = node.folder / self.namespace, f"{node.image}:{self.namespace}"
+        folder.mkdir()
+        image.run("git", "archive", f"--output={folder}/old.tar", RELEASE_1_0_0, "packaging/helm",
+                  "docker/monitoring", cwd=image.ROOT)
+        image.run("tar", "-xf", "old.tar", cwd=folder)
+        shutil.copy(released.program(RELEASE_1_0_0), folder)
+        (folder / "Dockerfile").write_text(f"FROM {node.image}\nCOPY etcdd /usr/local/bin/\n")
+        image.run("docker", "build", "--tag", tag, folder)
+        self.addCleanup(image.remove, tag)
+        self.old_image = setting("image.tag", self.namespace)
+        self.install(self.old_image, chart=folder / "packaging/helm/etcdd")
+        self.roll("upgrade", setting("image.tag", "latest"))
+
+    def test_a_rollback_while_the_first_pod_is_not_ready(self):
+        self.lose_volume(1)
+        self.resize(4, 3)
+        with self.step("roll back"):
+            self.pods[0].container["readinessProbe"]["httpGet"]["path"] = "/missing"
+            pods.until("it is not ready", lambda: not self.pods[0].ready)
+            self.run_helm("rollback", "1")
+        self.assert_strangers_are_refused()
+
+    def test_another_update_strategy(self):
+        on_delete = setting("updateStrategy.type", "OnDelete")
+        with self.step("follow the refusal's advice"):
+            self.assertRaisesRegex(helm.Refused, "partition=0", self.upgrade, on_delete)
+            self.upgrade(setting("updateStrategy.rollingUpdate.partition", 0))
+            self.apply("upgrade", [self.base, on_delete])
+
+    def test_the_old_image_and_a_new_password(self):
+        self.set_password("new")
+        self.roll("only the old image", self.old_image)
+        with self.step("roll back"):
+            with self.assertRaisesRegex(helm.Refused, "conflict.*etcd-root-password"):
+                self.run_helm("rollback", "1")
+            self.await_rollout()
+            self.run_helm("rollback", "1", "--force-conflicts", "--wait")
+            self.call("PATCH", "Secret", "etcd", {"stringData": {"etcd-root-password": "new"}})
 
 
 class RollbackTest(ReleaseTest):
@@ -129,10 +155,7 @@ class RollbackTest(ReleaseTest):
 
     def change_password(self, *flags):
         self.install(flags=flags)
-        request = api.message("AuthUserChangePasswordRequest")(name="root", password="new")
-        with self.step("change the password"), clients.Client(self.pods[0], self.find) as client:
-            client.UserChangePassword(request, timeout=60)
-            self.call("PATCH", "Secret", "etcd", {"stringData": {"etcd-root-password": "new"}})
+        self.set_password("new")
         self.roll("upgrade", {"logLevel": "warn"})
         self.roll_back()
         self.resize(1)

@@ -26,9 +26,11 @@ def find(plane, namespace, kind, name):
 
 
 class Kubelet:
-    def __init__(self, plane, node):
+    """It calls `before_stop(pod)` before it stops a pod that was deleted."""
+
+    def __init__(self, plane, node, before_stop):
         self.running = {}  # UID -> pods.Pod
-        self._plane, self._node = plane, node
+        self._plane, self._node, self._before_stop = plane, node, before_stop
         plane.call("POST", "/api/v1/nodes", {"metadata": {"name": _NODE}})
         self.described = plane.mirror("/api/v1/pods")
         self._reported = {}
@@ -66,7 +68,8 @@ class Kubelet:
 
     def _report(self, uid, path, is_deleted):
         pod = self.running[uid]
-        if is_deleted:
+        if is_deleted and not pod.deleted.is_set():
+            self._before_stop(pod)
             pod.delete()
         gone, ready = pod.gone(), pod.ready
         if self._reported.get(uid) != (gone, ready):

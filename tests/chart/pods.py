@@ -113,7 +113,7 @@ class Pod:
         self._node, self._spec, self._find = node, described["spec"], find
         self.container, = self._spec["containers"]
         self._stop = None  # the command that ends the container
-        self._deleted = threading.Event()
+        self.deleted = threading.Event()
         self._error = None
         self._volumes = {volume["name"]: self._make(volume)
                          for volume in self._spec.get("volumes", [])}
@@ -283,7 +283,7 @@ class Pod:
                     if self._stop or self._spec.get("restartPolicy") == "Never":
                         return
                     self.restarts += 1
-                if self._deleted.wait(_BACK_OFF_SECONDS):
+                if self.deleted.wait(_BACK_OFF_SECONDS):
                     return
         except Exception as error:  # gone() raises it in the test's thread
             self._error = error
@@ -292,7 +292,7 @@ class Pod:
         """Begins to end the pod."""
         grace = self._spec.get("terminationGracePeriodSeconds", 30)
         self._stop = ["kill"] if kill else ["stop", "-t", str(grace)]
-        self._deleted.set()
+        self.deleted.set()
 
     def gone(self):
         if self._error:

@@ -16,6 +16,7 @@ import pods
 # An RSA key takes seconds to make.
 QUICK = {"startupProbe": {"periodSeconds": 1}, "readinessProbe": {"periodSeconds": 1},
          "auth": {"token": {"signMethod": "ES256"}}}
+STANDBY = "my-etcd-standby"
 
 
 class PodsTest(unittest.TestCase):
@@ -52,6 +53,27 @@ class PodsTest(unittest.TestCase):
         pods.until("the end of the Job", pod.gone)
         return pod.exit_code
 
+    def start_standby(self):
+        """A member with the release's secrets, at an address outside the release."""
+        spec = copy.deepcopy(self.made.pod["spec"])
+        spec["subdomain"] = "elsewhere"
+        spec["volumes"].append({"name": "data", "emptyDir": {}})
+        host = f"{STANDBY}.elsewhere.{helm.NAMESPACE}.svc.cluster.local"
+        spec["containers"][0]["env"] += [{"name": name, "value": value} for name, value in {
+            "ETCD_STANDBY": "true", "ETCD_ADVERTISE_CLIENT_URLS": f"http://{host}:2379",
+            "ETCD_INITIAL_ADVERTISE_PEER_URLS": f"https://{host}:2380",
+            "ETCD_INITIAL_CLUSTER": f"$(ETCD_INITIAL_CLUSTER),{STANDBY}=https://{host}:2380",
+        }.items()]
+        return self.start(STANDBY, spec)
+
+    def undo_a_put(self, pod):
+        with clients.Client(pod, self.find) as client:
+            revision = client.put(b"/app/key", b"good").header.revision
+            client.put(b"/app/key", b"bad")
+            undo = pod.execute("sh", "-c", f"etcddutl undo --prefix /app/ --revision {revision} "
+                               '--yes $CLIENT_FLAGS --user "root:$ETCD_ROOT_PASSWORD"')
+            self.assertEqual(client.get(b"/app/key").kvs[0].value, b"good", undo.stdout)
+
     def run_release(self):
         # No member runs yet.
         self.assertEqual([self.resize(count, 1) == 0 for count in (1, 3, 5)], [False, True, True])
@@ -66,6 +88,7 @@ class PodsTest(unittest.TestCase):
         peer = f"{running[0].ip}:{running[0].port('peer')}/members"
         for scheme in "http", "https":
             self.assertFalse(image.works("curl", "-fk", "--noproxy", "*", f"{scheme}://{peer}"))
+        self.undo_a_put(running[0])
 
         running[0].delete(kill=True)
         running[0].join()
@@ -74,9 +97,13 @@ class PodsTest(unittest.TestCase):
         pods.until("the empty member is ready", lambda: running[0].ready)
         writer.check(running)
 
-        self.assertEqual(self.resize(1, 120), 0)
-        del running[1:]
-        writer.check(running)
+        standby = self.start_standby()
+        pods.until("the standby is ready", lambda: standby.ready)
+        for count in 3, 1:
+            self.assertEqual(self.resize(count, 120), 0)
+            del running[count:]
+            writer.check(running, learners=[STANDBY])
+        self.assertLessEqual(set(writer.acknowledged), clients.stored(standby, self.find))
 
     def test_a_release(self):
         try:

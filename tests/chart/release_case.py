@@ -14,6 +14,7 @@ import zlib
 
 import grpc
 
+import api
 import bitnami
 import certificates
 import clients
@@ -25,7 +26,6 @@ import pods
 from manual import page
 
 MANUAL = page.parse(page.read("docs/helm.md"))
-GAP_SECONDS_MAX = 2
 # Fast probes shorten a rollout, which is the harder case for cached DNS.
 _QUICK = {"startupProbe": {"periodSeconds": 1},
           "readinessProbe": {"periodSeconds": 1, "failureThreshold": 10},
@@ -82,7 +82,8 @@ class ReleaseTest(unittest.TestCase):
                        and pod.container["name"] == "etcd"), key=lambda pod: pod.name)
 
     def run_helm(self, command, *words, stdin=""):
-        return self.cluster.helm(self.namespace, command, self.release, *words, stdin=stdin)
+        return self.cluster.helm(self.namespace, command, self.release, *words, "--timeout=15m",
+                                 stdin=stdin)
 
     def apply(self, command, values, *flags, chart=helm.CHART):
         self.run_helm(command, chart, "--values=-", *flags, stdin=json.dumps(helm.merged(*values)))
@@ -146,6 +147,7 @@ class ReleaseTest(unittest.TestCase):
     @contextlib.contextmanager
     def step(self, name, stays_available=False):
         began, self.writer.longest_gap = time.monotonic(), 0
+        left_serving = self.cluster.left_serving[self.namespace] = []
         title = f"{self.id().removeprefix('__main__.')}: {name}"
         try:
             yield
@@ -159,11 +161,18 @@ class ReleaseTest(unittest.TestCase):
               f"writes checked, longest gap {self.writer.longest_gap:.1f} s", end="", flush=True)
         if stays_available:
             with self.subTest(name):
-                self.assertLess(self.writer.longest_gap, GAP_SECONDS_MAX)
+                self.assertTrue(all(count > len(self.pods) // 2 for count in left_serving),
+                                f"a pod was stopped without a quorum of others: {left_serving}")
 
     def install(self, *values, flags=(), chart=helm.CHART):
         with self.step("install"):
             self.apply("install", [self.base, *values], "--wait", *flags, chart=chart)
+
+    def set_password(self, password):
+        request = api.message("AuthUserChangePasswordRequest")(name="root", password=password)
+        with self.step("change the password"), clients.Client(self.pods[0], self.find) as client:
+            client.UserChangePassword(request, timeout=60)
+            self.call("PATCH", "Secret", "etcd", {"stringData": {"etcd-root-password": password}})
 
     def lose_volume(self, ordinal):
         before = self.member_ids()

@@ -34,6 +34,9 @@ available: {{ dig "status" "availableReplicas" 0 . }}
 minReadySeconds: {{ dig "spec" "minReadySeconds" 0 . }}
 claimTemplates: {{ dig "spec" "volumeClaimTemplates" list . | toJson }}
 claimsBeforeRestore: {{ dig "metadata" "annotations" "etcdd/claims-before-restore" "" . | quote }}
+{{- $strategy := .spec.updateStrategy | default dict }}
+lacksPartition: {{ and (eq (toString $strategy.type) "RollingUpdate") (not $strategy.rollingUpdate) }}
+omitsStrategy: {{ dig "metadata" "annotations" "etcdd/default-update-strategy" false . }}
 selector: {{ toJson .spec.selector.matchLabels }}
 parallel: {{ eq (.spec.podManagementPolicy | default "") "Parallel" }}
 rolling: {{ ne (dig "status" "currentRevision" "" .) (dig "status" "updateRevision" "" .) }}
@@ -64,6 +67,19 @@ clientSecret: {{ dig "secret" "secretName" "" . | quote }}
 {{- $url := include "etcdd.url" (list $ "client" "0.0.0.0") }}
 {{- $secret := (include "etcdd.tls" (list $ "client") | fromYaml).secret | default "" }}
 {{- if or (ne .clientUrl $url) (ne (.clientSecret | default "") $secret) }}true{{ end }}
+{{- end }}
+{{- end }}
+
+{{/*
+Chart 1.0.0 sets no partition, so a rollback to it removes a partition that Helm has set, and can
+then loop (statefulset.yaml). The partition of Kubernetes' default strategy stays.
+Not empty if the release comes from that chart, and the values ask for that default.
+*/}}
+{{- define "etcdd.omitsStrategy" -}}
+{{- with include "etcdd.live" . | fromYaml }}
+{{- if or .omitsStrategy (and .lacksPartition (not .foreign)) }}
+{{- if deepEqual $.Values.updateStrategy (dict "type" "RollingUpdate") }}true{{ end }}
+{{- end }}
 {{- end }}
 {{- end }}
 

@@ -75,6 +75,8 @@ ETCD_LISTEN_PEER_URLS: {{ include "etcdd.url" (list . "peer" "0.0.0.0") }}
 ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:{{ int $values.containerPorts.metrics }}
 ETCD_ADVERTISE_CLIENT_URLS: {{ include "etcdd.podUrl" (list . "client" "$(MY_POD_NAME)") }}
 ETCD_INITIAL_ADVERTISE_PEER_URLS: {{ include "etcdd.podUrl" (list . "peer" "$(MY_POD_NAME)") }}
+# etcddutl would write its temporary files to /var/tmp, which is read-only.
+TMPDIR: /tmp
 # For `kubectl exec`. With ETCDCTL_* variables, etcdctl would refuse commands that give these flags.
 CLIENT_FLAGS: --endpoints={{ include "etcdd.podUrl" (list . "client" "$(MY_POD_NAME)") }}
 {{- range $flag, $value := include "etcdd.clientTls" . | fromYaml }} --{{ $flag }}={{ $value }}{{ end }}

@@ -187,6 +187,10 @@
 - auth.peer.secureTransport: some pods may lack the peer secret. Wait until the rollout has ended.
 {{- end }}
 {{- /* Kubernetes would refuse these too, but only after the Job has resized the cluster. */}}
+{{- if and .omitsStrategy (eq (toString ($values.updateStrategy).type) "OnDelete") }}
+- updateStrategy.type: Helm cannot remove the partition that Kubernetes has set. First upgrade with
+  `--set updateStrategy.rollingUpdate.partition=0`, and then with OnDelete and without that value.
+{{- end }}
 {{- $claims := include "etcdd.claimTemplates" $ | fromYamlArray }}
 {{- $settings := include "etcdd.claimSettings" $claims }}
 {{- if or (ne (include "etcdd.claimSizes" .claimTemplates) (include "etcdd.claimSizes" $claims))

@@ -70,6 +70,8 @@ spec:
                   name: {{ $name }}-cluster
                   key: ETCD_INITIAL_CLUSTER
                   optional: true
+            - name: POD_DOMAIN
+              value: {{ include "etcdd.domain" . }}
             - name: ETCDCTL_ENDPOINTS
               value: {{ join "," $endpoints }}
             {{- /* A certificate may name the user. */}}

@@ -8,6 +8,9 @@
 {{- with include "etcdd.claimsBeforeRestore" . }}
 {{- $_ := set $annotations "etcdd/claims-before-restore" . }}
 {{- end }}
+{{- with include "etcdd.omitsStrategy" . }}
+{{- $_ := set $annotations "etcdd/default-update-strategy" . }}
+{{- end }}
 {{- $chown := and $values.volumePermissions.enabled $values.persistence.enabled -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -24,7 +27,9 @@ spec:
   # then deletes and creates that pod in an endless loop.
   {{- $_ := set $strategy "rollingUpdate" (or $strategy.rollingUpdate (dict "partition" 0)) }}
   {{- end }}
+  {{- if not (include "etcdd.omitsStrategy" .) }}
   updateStrategy: {{- toYaml $strategy | nindent 4 }}
+  {{- end }}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
   # Nothing in the template depends on replicaCount, so a resize restarts no pod.

@@ -1,10 +1,10 @@
 #!/bin/bash
-# go.sh ARGUMENTS: runs a Go that is new enough to build etcd 3.7.
+# go.sh ARGUMENTS: runs a Go that is new enough to build etcd 3.7 and Kubernetes.
 # It takes the one in /usr/local/go or in the PATH. If that is too old, as Debian's are, it only
 # fetches a newer toolchain, which is a module like any other.
 set -euo pipefail
 
-wanted=$(sed -n 's/^go //p' "$(dirname "$0")/bench/etcd37/go.mod")
+wanted=$(sed -n 's/^go //p' "$(dirname "$0")/ecosystem/control_plane/go.mod")
 PATH=/usr/local/go/bin:$PATH
 export GOTOOLCHAIN=local
 if ! found=$(cd / && go env GOVERSION); then

@@ -3,7 +3,13 @@
 
 # Parsers whose libraries would bring RocksDB, gRPC and the whole member into a build for fuzzing.
 set(parsers
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/environment_file.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/members.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/settings.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/terminal.cc
     ${PROJECT_SOURCE_DIR}/mvcc/backend/rocks_manifest.cc
+    ${PROJECT_SOURCE_DIR}/server/backup/progress.cc
+    ${PROJECT_SOURCE_DIR}/server/backup/replay/compressed_file.cc
     ${PROJECT_SOURCE_DIR}/server/discovery/dns_resolver.cc
     ${PROJECT_SOURCE_DIR}/server/discovery/srv.cc
     ${PROJECT_SOURCE_DIR}/server/datadir/damage_note.cc
@@ -21,13 +27,14 @@ etcdd_binary(
     bolt_fuzz.cc gateway_json_fuzz.cc grpc_message_fuzz.cc http1_session_fuzz.cc
     http2_session_fuzz.cc image_fuzz.cc peer_page_fuzz.cc peer_stream_fuzz.cc
     driver.cc wal_record_fuzz.cc websocket_fuzz.cc objects_fuzz.cc tracing_fuzz.cc archive_fuzz.cc
+    init_fuzz.cc secrets_fuzz.cc start_fuzz.cc
     ${parsers}
   DEPENDS
     etcdd_memory_store
     etcdd_mem_backend etcdd_raft
     etcdd_apply_wire etcdd_auth etcdd_bench_client etcdd_bolt_fixture etcdd_flags etcdd_json
     etcdd_membership etcdd_mvcc etcdd_proto etcdd_snap etcdd_transport etcdd_wal net_test_support
-    etcdd_archive etcdd_objects etcdd_span resolv)
+    etcdd_archive etcdd_objects etcdd_span PkgConfig::libzstd resolv)
 target_sources(fuzzer PRIVATE audit_fuzz.cc)
 target_link_libraries(fuzzer PRIVATE etcdd_audit_file etcdd_request_keys etcdd_top)
 

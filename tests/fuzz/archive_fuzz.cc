@@ -1,4 +1,5 @@
-// What is read from the archive of a backup: names, listings and log files.
+// What is read from the archive of a backup: names, listings, log files, and the scratch file of a
+// restore.
 
 #include <string>
 #include <string_view>
@@ -8,8 +9,10 @@
 #include "server/backup/archive/header.h"
 #include "server/backup/archive/log_file.h"
 #include "server/backup/archive/zstd_stream.h"
+#include "server/backup/replay/compressed_file.h"
 #include "server/base/check.h"
 #include "tests/fuzz/driver.h"
+#include "tests/support/fault_file_system.h"
 
 namespace etcdd::archive {
 namespace {
@@ -46,6 +49,26 @@ bool FuzzArchiveLog(std::string_view input) {
   return entries.ok();
 }
 
+// The parts are a text that fills the file, and bytes that a faulty disk puts at its beginning.
+bool FuzzScratchFile(std::string_view input) {
+  constexpr size_t kFileBytes = 130 << 10;  // one compressed block, and a part of the next
+  const testing::Parts parts(input);
+  std::string content = std::string(parts[0]) + "\n";
+  while (content.size() < kFileBytes) content += content;
+  content.resize(kFileBytes);
+  testing::FaultFileSystem fs;
+  const auto file = replay::NewCompressedFile(*fs.Open("/scratch", base::OpenMode::kCreate));
+  ETCDD_CHECK(file->WriteAt(0, content).ok());
+  ETCDD_CHECK((*fs.Open("/scratch", base::OpenMode::kReadWrite))->WriteAt(0, parts[1]).ok());
+  const size_t offset = input.size() % kFileBytes;
+  std::string bytes;
+  const bool is_read = file->ReadAt(offset, kFileBytes, &bytes).ok();
+  ETCDD_CHECK(!is_read || bytes.size() == kFileBytes - offset);
+  ETCDD_CHECK(!parts[1].empty() || (is_read && bytes == content.substr(offset)));
+  return is_read;
+}
+
+const testing::Target kScratchFileTarget("scratch_file", FuzzScratchFile);
 const testing::Target kArchiveListingTarget("archive_listing", FuzzArchiveListing);
 const testing::Target kArchiveLogTarget("archive_log", FuzzArchiveLog);
 

@@ -10,7 +10,6 @@
 #include "mvcc/index/index_records.h"
 #include "server/base/check.h"
 #include "server/datadir/damage_note.h"
-#include "server/datadir/failover_record.h"
 #include "server/os/memory/control_groups.h"
 #include "snap/membership_json.h"
 #include "snap/snapshot_file.h"
@@ -112,9 +111,6 @@ void CheckDamageNote(std::string_view text) {
 // groups.
 bool FuzzSmallFiles(std::string_view input) {
   CheckDamageNote(input);
-  if (const auto record = server::ParseFailoverRecord(input)) {
-    ETCDD_CHECK(server::ParseFailoverRecord(server::EncodeFailoverRecord(*record)) == record);
-  }
   const testing::Parts parts(input);
   server::FindControlGroups("memory", parts[0], parts[1]);
   snap::DecodeSnapshotFile(input).IgnoreError();

@@ -20,9 +20,9 @@
 #include "server/http/base64.h"
 #include "server/http/target.h"
 #include "server/membership/etcd_release.h"
-#include "server/membership/legacy_answers.h"
 #include "server/net/dialer.h"
 #include "server/net/listen_url.h"
+#include "server/net/socket_address.h"
 #include "server/net/tls/name_syntax.h"
 #include "server/transport/identity.h"
 #include "snap/db_file.h"
@@ -52,13 +52,16 @@ bool FuzzUrl(std::string_view input) {
   const std::string text = url->ToString();
   const auto again = server::ParseUrl(text);
   ETCDD_CHECK(again.ok() && *again == *url);
+  // A Url keeps the host as written. Listeners and dialers decode the zone of an IPv6 address.
+  const std::string decoded = net::UnescapeZone(url->host);
   if (const auto listen = net::ParseListenUrl(text); listen.ok()) {
     ETCDD_CHECK(listen->tls == url->IsTls() && listen->unix_socket == url->IsUnix());
-    ETCDD_CHECK(url->IsUnix() || (listen->host == url->host && listen->port == url->port));
+    ETCDD_CHECK(url->IsUnix() || (listen->host == decoded && listen->port == url->port));
   }
   if (const auto dial = net::ParseDialUrl(text); dial.ok()) {
     ETCDD_CHECK(dial->tls == url->IsTls());
-    ETCDD_CHECK(url->IsUnix() || (dial->host == url->host && dial->port == url->port));
+    const std::string& host = url->address.starts_with('[') ? decoded : url->host;
+    ETCDD_CHECK(url->IsUnix() || (dial->host == host && dial->port == url->port));
   }
   return true;
 }
@@ -88,13 +91,6 @@ void CheckNames(std::string_view input) {
   wal::ParseSegmentName(input);
 }
 
-void CheckPeerAnswers(std::string_view input) {
-  membership::ParsePeerIdentity(input);
-  membership::PeerIdentity sender;
-  membership::TranslateLegacyAnswer(membership::kEmptySentence + std::string(input), &sender);
-  ETCDD_CHECK(membership::ParsePeerIdentity(membership::EncodePeerIdentity(sender)) == sender);
-}
-
 void CheckEncodings(std::string_view input) {
   http::DecodeBase64(input);
   ETCDD_CHECK(http::DecodeBase64(absl::Base64Escape(Abseil(input))) == input);
@@ -107,7 +103,6 @@ void CheckEncodings(std::string_view input) {
 bool FuzzValues(std::string_view input) {
   CheckVersions(input);
   CheckNames(input);
-  CheckPeerAnswers(input);
   CheckEncodings(input);
   auth::ParseTokenOptions(input).IgnoreError();
   cmd::ParseFeatureGates(input).IgnoreError();

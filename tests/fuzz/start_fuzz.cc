@@ -1,0 +1,69 @@
+// What a member reads before it serves: the state of its peers, the record of a failover, the names
+// of received databases, and its memory limit.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "server/base/check.h"
+#include "server/config/backend_dir.h"
+#include "server/datadir/failover_record.h"
+#include "server/membership/legacy_answers.h"
+#include "server/membership/peer_identity.h"
+#include "server/os/memory/memory_limit.h"
+#include "tests/fuzz/driver.h"
+#include "tests/support/fault_file_system.h"
+
+namespace etcdd::server {
+namespace {
+
+// The encoder drops the fields that do not belong to the activity, so this compares texts.
+bool FuzzPeerIdentity(std::string_view input) {
+  const auto identity = membership::ParsePeerIdentity(input);
+  if (!identity.has_value()) return false;
+  const std::string text = membership::EncodePeerIdentity(*identity);
+  const auto again = membership::ParsePeerIdentity(text);
+  ETCDD_CHECK(again.has_value() && membership::EncodePeerIdentity(*again) == text);
+  return true;
+}
+
+bool FuzzLegacyAnswer(std::string_view input) {
+  membership::PeerIdentity sender;
+  membership::TranslateLegacyAnswer(input, &sender);
+  ETCDD_CHECK(membership::ParsePeerIdentity(membership::EncodePeerIdentity(sender)) == sender);
+  return sender.empty.directory_id != 0;
+}
+
+bool FuzzFailoverRecord(std::string_view input) {
+  const auto record = ParseFailoverRecord(input);
+  if (!record.has_value()) return false;
+  ETCDD_CHECK(ParseFailoverRecord(EncodeFailoverRecord(*record)) == record);
+  return true;
+}
+
+// The name of a directory. The cleanup removes it only if it counts as a received database.
+bool FuzzReceivedName(std::string_view input) {
+  if (input.empty() || input.find('/') != std::string_view::npos) return false;
+  const std::string path = "/snap/" + std::string(input);
+  testing::FaultFileSystem fs;
+  if (!fs.CreateDirs(path).ok()) return false;
+  const auto received = ReceivedBackends(fs, "/snap");
+  ETCDD_CHECK(received.ok() && RemoveReceivedBackendsUpTo(fs, "/snap", UINT64_MAX).ok());
+  ETCDD_CHECK(fs.Exists(path) == received->empty());
+  return !received->empty();
+}
+
+bool FuzzMemorySize(std::string_view input) {
+  const uint64_t bytes = ParseMemorySize(input);
+  ETCDD_CHECK(ParseMemorySize(std::to_string(bytes)) == bytes);
+  return bytes != 0;
+}
+
+const testing::Target kPeerIdentityTarget("peer_identity", FuzzPeerIdentity);
+const testing::Target kLegacyAnswerTarget("legacy_answer", FuzzLegacyAnswer);
+const testing::Target kFailoverRecordTarget("failover_record", FuzzFailoverRecord);
+const testing::Target kReceivedNameTarget("received_name", FuzzReceivedName);
+const testing::Target kMemorySizeTarget("memory_size", FuzzMemorySize);
+
+}  // namespace
+}  // namespace etcdd::server

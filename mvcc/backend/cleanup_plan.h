@@ -1,11 +1,13 @@
 #pragma once
 
-// Decides the next step of the database's cleanup, and how urgent the cleanup is (ADR 0030).
-// Everything here is a pure function. Private to this folder.
+// Plans the removal of garbage, the deleted records that still take disk space (ADR 0030). It
+// chooses the next RocksDB compaction, and says how urgent the cleanup is.
 //
-// The rule: a region is rewritten when the share of it that must be copied is below the ratio of
-// all garbage to live data. So little garbage goes only where that is cheap, and garbage as large
-// as the live data goes at any price.
+// A region is a group of neighbouring tables. It is rewritten when the share of it that must be
+// copied is below the database's ratio of garbage to live data. So with little garbage only cheap
+// rewrites run, and with as much garbage as live data nearly all do.
+//
+// Pure functions. Private to this folder.
 
 #include <cstdint>
 #include <optional>
@@ -67,7 +69,8 @@ struct GarbagePressure {
   uint64_t limit_bytes = UINT64_MAX;
   uint64_t used_bytes = 0;
 
-  // The share of its writes for which background work yields to the WAL, from 1 down to 0.
+  // The share of background writes that is throttled in favour of the WAL. It falls from 1 to 0 as
+  // the garbage nears its limit.
   double PacedShare() const;
   // As Backend::PutBytesPerSecondMax. Puts are slowed only when nothing is paced.
   uint64_t PutBytesPerSecondMax() const;

@@ -1,4 +1,4 @@
-// A view in which one small bucket has other records. Thread-safe.
+// Wraps a view, and replaces one small bucket with records held in memory. Thread-safe.
 #pragma once
 
 #include <map>

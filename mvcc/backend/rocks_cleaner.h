@@ -51,7 +51,7 @@ class RocksCleaner {
 
   uint64_t UnmeasuredGarbageBytes() const;
   bool awaits_disk_space() const { return awaits_disk_space_; }
-  // Somebody waits for the work, so it must not be paced.
+  // Whether a defragmentation is pending. A client waits for it, so it must not be throttled.
   bool is_awaited() const { return defragmentations_count_ > 0; }
 
  private:
@@ -101,7 +101,7 @@ class RocksCleaner {
   GarbageMeter meter_;
   CleanupState state_;
   uint64_t measured_flush_ = 0;
-  // A step of this size has not fitted after all. The smaller ones run before it is tried again.
+  // The size of a step that ran out of disk space. Smaller steps run before it is tried again.
   uint64_t failed_step_bytes_ = UINT64_MAX;
   std::optional<uint64_t> index_deleted_at_;  // a sequence number
   std::deque<Defragmentation> defragmentations_;
@@ -109,7 +109,7 @@ class RocksCleaner {
   base::TimerId timer_ = 0;
   absl::Duration timer_delay_ = absl::InfiniteDuration();
 
-  // The last tasks of a thread reach it through the plain pointer.
+  // Tasks use the raw pointers, which stay set while Stop() destroys the threads.
   std::unique_ptr<base::Strand> flush_thread_ = base::NewThreadStrand("etcdd-flush");
   base::Strand* const flush_strand_ = flush_thread_.get();
   std::unique_ptr<base::Strand> thread_ = base::NewThreadStrand("etcdd-compact");

@@ -1,6 +1,6 @@
 #pragma once
 
-// Stands between one database and its files, for disks that are slow or stall:
+// Wraps the file system of one database, to cope with disks that are slow or stall:
 //
 //   * It knows how long the oldest read, write or sync has lasted.
 //   * It hands new files to the disk in small steps, and paces flushes and compactions.
@@ -24,7 +24,7 @@ namespace etcdd::mvcc {
 
 class RocksDisk {
  public:
-  // The share of a job's bytes that count for its base::WritePacer. With 0 it never waits.
+  // Returns the share of a flush's or compaction's bytes that base::WritePacer throttles; 0: none.
   using PacedShare = std::function<double(bool is_flush)>;
   RocksDisk(std::shared_ptr<rocksdb::FileSystem> below, PacedShare paced_share);
 
@@ -32,7 +32,8 @@ class RocksDisk {
   rocksdb::Env* env() const { return env_.get(); }
   // As Backend::DiskWait.
   absl::Duration Wait() const;
-  // After that, nobody knows which files the next start will expect.
+  // Whether a write to the manifest has failed. It is then unknown which files the next start will
+  // need.
   bool has_manifest_failed() const { return has_manifest_failed_; }
 
  private:

@@ -1,6 +1,7 @@
 #pragma once
 
-// What a start does about RocksDB's files before it opens them. Private to this folder.
+// Prepares a database directory before RocksDB opens it: protects files from deletion, restricts
+// their permissions and checks the free disk space. Private to this folder.
 
 #include <string>
 
@@ -10,15 +11,15 @@
 
 namespace etcdd::mvcc {
 
-// Stays free for what a start writes before anything can be deleted: a manifest, options, a log.
+// Disk space reserved for the files that a start writes before it can delete any.
 inline constexpr uint64_t kFreeBytesToOpen = 4 << 20;
 
-// Opening and closing a store delete the files with records that its manifest does not name. After
-// a torn manifest they may be all there is: then they stay, through further starts too, until the
-// store has been flushed by a member that could go on with it.
+// Stops RocksDB from deleting the table and blob files that its manifest does not list, as it does
+// on open and close. If the manifest's end is torn, they may hold the only copy of some data. They
+// are then kept, across restarts, until a member has started and flushed the database.
 class KeptTables {
  public:
-  // Around a call that opens or closes `directory` with HeldFiles, on the same thread.
+  // Keep this object alive while the same thread opens or closes `directory` through HeldFiles.
   KeptTables(rocksdb::Env* env, const std::string& directory, bool torn);
   ~KeptTables();
   KeptTables(const KeptTables&) = delete;
@@ -27,15 +28,15 @@ class KeptTables {
   bool any() const { return any_; }
   // Whether this thread must leave `path` alone.
   static bool Keeps(const std::string& path);
-  // The next start may delete them.
+  // Ends the protection, so that the next start may delete the kept files.
   static void GiveUp(rocksdb::Env* env, const std::string& directory);
 
  private:
   bool any_ = false;
 };
 
-// Older releases let every user of the machine read their files, which hold the hashes of
-// passwords. The directory may be absent.
+// Sets the files in `directory` to mode 0600, and ignores errors. They hold password hashes, and
+// older releases left them readable for all users. The directory may be absent.
 void TakeFromOthers(base::HeldPaths& held, const std::string& directory);
 
 // ResourceExhausted when too little space is free around `directory`. The text says how much a

@@ -1,8 +1,8 @@
 #pragma once
 
-// RocksDB's files, reached through held directories. RocksDB's own file system goes by path, and
-// would write and delete in whatever directory has that path. Nothing here falls back to it: what
-// is not implemented is not supported. Private to this folder.
+// A RocksDB file system that reaches files through open directory descriptors (base::HeldPaths).
+// RocksDB's default one uses paths, so if the directory were moved or replaced, it would write and
+// delete in the wrong one. No file access falls back to it. Private to this folder.
 
 #include <memory>
 
@@ -11,10 +11,11 @@
 
 namespace etcdd::mvcc {
 
-// In the text of the error of a lock that could not be taken.
+// The error of a failed LockFile contains this text, so that callers can recognize it.
 inline constexpr char kLockAct[] = "take the lock";
 
-// A file is held while it is written. Errors have the codes that RocksDB's own would have.
+// Registers each file with `held` while it is open for writing. Errors have the same codes as those
+// of RocksDB's default file system.
 std::shared_ptr<rocksdb::FileSystem> HeldFiles(std::shared_ptr<base::HeldPaths> held);
 
 }  // namespace etcdd::mvcc

@@ -1,9 +1,11 @@
 #pragma once
 
-// The manifest of a store says which files belong to it. RocksDB takes a record whose head is
-// zeroed, or whose length is too large, for the end. It opens the state before it, and deletes the
-// files that only the lost records knew. So we look at it ourselves; and when it is lost, another
-// one can be made from the files that are there. Private to this folder.
+// Checks RocksDB's manifest, the list of a database's files, and builds a substitute for a lost
+// one.
+//
+// RocksDB treats a record with a zeroed header or too large a length as the end of the manifest. It
+// would open an older state and delete the newer files, so etcdd checks the manifest first. Private
+// to this folder.
 
 #include <cstdint>
 #include <optional>
@@ -17,11 +19,11 @@ namespace etcdd::mvcc {
 
 struct ManifestDamage {
   uint64_t offset = 0;  // where the first record begins that is cut or has a wrong checksum
-  // It is the last one, and a crash may have left it so: it runs beyond the end of the file, or a
-  // sector of it was never written.
+  // True if a crash can explain the damage: the record is the last one, and it is truncated or has
+  // a sector that was never written.
   bool torn = false;
 };
-// nullopt: all records are whole.
+// Finds the first invalid record. Returns nullopt if all are intact.
 std::optional<ManifestDamage> FindDamage(std::string_view manifest);
 // The same for a manifest of any size. `read` returns its next bytes, fewer only at the end.
 using ReadManifest = absl::FunctionRef<std::string_view(size_t bytes)>;
@@ -41,8 +43,8 @@ struct BlobFile {
 inline constexpr uint32_t kOtherFamilyId = 0;
 inline constexpr uint32_t kKeyFamilyId = 1;
 
-// A manifest for a store that consists of these files and is only read: nothing is known of their
-// keys, so that each read looks into all.
+// Builds a manifest that lists these files, for read-only use. Their key ranges are unknown, so
+// each read searches all of them.
 std::string MakeManifest(const std::vector<TableFile>& tables, const std::vector<BlobFile>& blobs);
 
 }  // namespace etcdd::mvcc

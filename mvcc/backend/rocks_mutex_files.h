@@ -25,7 +25,7 @@
 
 namespace etcdd::mvcc {
 
-// Serves the one database in `directory`, and outlives its open files.
+// Serves the one database in `directory`. It must outlive the files that it opens.
 class MutexSafeFiles final : public rocksdb::FileSystemWrapper {
  public:
   MutexSafeFiles(const std::shared_ptr<rocksdb::FileSystem>& below, std::string directory);
@@ -69,7 +69,8 @@ class MutexSafeFiles final : public rocksdb::FileSystemWrapper {
   std::atomic<bool> is_open_ = false;
 
   absl::Mutex mu_;  // never held during a system call
-  // Each open empties it, so these files do not add to RocksDB's limit of descriptors.
+  // Files that wait to be closed. Each open for reading closes them first, so they do not add to
+  // RocksDB's limit of descriptors.
   std::vector<std::shared_ptr<void>> unused_files_ ABSL_GUARDED_BY(mu_);
   // Tables and blob files. Ingested tables are missing; RocksDB deletes them without a listing.
   std::set<std::string> names_ ABSL_GUARDED_BY(mu_);

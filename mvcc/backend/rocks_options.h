@@ -1,6 +1,6 @@
 #pragma once
 
-// What we tell RocksDB; why is in README.md. Private to this folder.
+// The options with which RocksDB is opened. README.md gives the reasons. Private to this folder.
 
 #include <cstdint>
 #include <memory>
@@ -15,20 +15,20 @@ namespace etcdd::mvcc {
 // Values from this size on are kept in blob files, apart from their keys.
 inline constexpr uint64_t kBlobBytesMin = 4 << 10;
 
-// A family has no room (Backend::HasRoom) with so many memtables that wait for their flush, or so
-// many files in level 0. RocksDB itself holds up writes only some way beyond the former.
+// Backend::HasRoom is false once a column family has this many unflushed full memtables, or this
+// many files in level 0. RocksDB's own write stall begins only with more memtables.
 inline constexpr int kWaitingMemtablesMax = 3;
 inline constexpr int kKeyLevel0FilesMax = 88;
 inline constexpr int kOtherLevel0FilesMax = 248;
 
-// Of a blob file, and of a table that a load writes.
+// The target size of a blob file, and of a table that a bulk load writes.
 inline constexpr uint64_t kFileBytes = 16 << 20;
-// Of a table's block before compression.
+// The size of a table's block before compression.
 inline constexpr uint64_t kTableBlockBytes = 16 << 10;
-// How much nicer than the process a thread is that compacts.
+// How far the nice value of a compaction thread is above that of the process.
 inline constexpr int kCompactionNice = 5;
 
-// Of all memtables together.
+// The memory limit for all memtables together.
 uint64_t MemtablesBytesMax(const BackendMemory& ours);
 
 rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,

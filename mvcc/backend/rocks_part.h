@@ -1,7 +1,7 @@
 #pragma once
 
-// Some tables of a store as a store of their own, read entry by entry around what is damaged.
-// Private to this folder.
+// Opens some table files of a corrupt database read-only, and iterates over their entries. It skips
+// and reports corrupt blocks (for rocks_rescue.h). Private to this folder.
 //
 // Confined to one thread.
 
@@ -21,7 +21,7 @@
 
 namespace etcdd::mvcc {
 
-// What cannot be read: RocksDB's words, and the keys around it.
+// An unreadable key range: RocksDB's error message, and the keys on either side.
 struct Hole {
   std::string what;
   std::string after;
@@ -31,7 +31,7 @@ using OnHole = std::function<void(const Hole&)>;
 
 class Part {
  public:
-  // The tables of one family, and all blob files.
+  // `tables` must belong to one column family. `blobs` are all blob files of the database.
   static absl::StatusOr<std::unique_ptr<Part>> Open(const std::string& directory,
                                                     const std::vector<TableFile>& tables,
                                                     const std::vector<BlobFile>& blobs);
@@ -39,8 +39,8 @@ class Part {
   Part(const Part&) = delete;
   Part& operator=(const Part&) = delete;
 
-  // Goes to the first entry in [begin, end); empty end: no end. `on_hole` hears of what is skipped,
-  // now and in Next, and must outlive that.
+  // Moves to the first entry in [begin, end); an empty `end` means no limit. Seek and Next call
+  // `on_hole` for each range that they skip, so it must outlive the iteration.
   void Seek(std::string_view begin, std::string_view end, const OnHole* on_hole);
   void Next();
   bool valid() const { return at_ < entries_.size(); }
@@ -55,9 +55,9 @@ class Part {
   Part() = default;
   // Reads the next entries, if there are any.
   void Fill();
-  // Why nothing can be read from `key` on; empty: something can, or there is nothing.
+  // The error of a seek to `key`. Empty if the seek finds an entry or reaches the end.
   std::string ErrorAt(const std::string& key) const;
-  // The first place behind `from_` that does not fail in the same way.
+  // The first key after `from_` at which a seek does not give `error`; empty if there is none.
   std::string EndOf(const std::string& error) const;
 
   std::unique_ptr<rocksdb::Env> env_;

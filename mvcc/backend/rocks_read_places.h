@@ -1,7 +1,8 @@
 #pragma once
 
-// Which file a thread read last. RocksDB does not name the blob file whose value is damaged, nor
-// the table file that it cannot open. Private to this folder.
+// Adds a file name to RocksDB's corruption errors, by tracking which file each thread read last.
+// RocksDB names neither a corrupt blob file nor a table that it cannot open. Private to this
+// folder.
 //
 // Thread-safe.
 
@@ -15,14 +16,14 @@
 
 namespace etcdd::mvcc {
 
-// Reads as `file` does, and remembers it.
+// Wraps `file`, so that each read records its path and offset for the calling thread.
 std::unique_ptr<rocksdb::FSRandomAccessFile> RememberReads(
     std::string path, std::unique_ptr<rocksdb::FSRandomAccessFile> file);
 
-// The status in words. When it tells of damage without naming a table or blob file, the one follows
-// that this thread read last. Requires: the status is of a call that this thread has just made.
+// Returns the text of `status`. If it reports corruption and names no table or blob file, this
+// appends the last file read. Requires: `status` comes from a call that this thread has just made.
 std::string DescribeError(const rocksdb::Status& status);
-// The same as ours.
+// Converts `status` to an absl::Status. Corruption becomes DataLoss with DescribeError's text.
 absl::Status ReadStatus(std::string_view what, const rocksdb::Status& status);
 
 }  // namespace etcdd::mvcc

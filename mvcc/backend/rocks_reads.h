@@ -1,6 +1,6 @@
 #pragma once
 
-// Reads of a RocksDB store. Private to this folder.
+// Implements the backend's point reads, scans and views on RocksDB. Private to this folder.
 
 #include <cstdint>
 #include <memory>
@@ -44,7 +44,7 @@ class OpenViews {
  public:
   // `db` and this object outlive the view.
   std::unique_ptr<View> NewView(rocksdb::DB* db, const Families& families);
-  // The sequence number of each.
+  // The RocksDB sequence number of each open view.
   std::multiset<uint64_t> Sequences() const;
 
  private:

@@ -1,8 +1,8 @@
 #pragma once
 
-// Reads a store on the disk that may be damaged, as far as it can be read, and says what is lost.
-// Damage hides the block of a file that it is in, and nothing else: a lost manifest is made anew
-// from the files, a damaged table is read around its damaged blocks.
+// Reads the intact records of a database that may be corrupt, and reports what is lost. It serves
+// the offline check and salvage of a data directory. It skips corrupt blocks, and substitutes a
+// lost manifest with one built from the files that exist.
 //
 //   ETCDD_ASSIGN_OR_RETURN(auto rescue, Rescue::Open(directory));
 //   rescue->Scan(Bucket::kKey, {}, {}, visit);       // as a View: what is whole
@@ -20,7 +20,7 @@
 
 namespace etcdd::mvcc {
 
-// A damaged place, and what it hides.
+// One corrupt or missing part of the database, and the records that are lost with it.
 struct Damage {
   std::string file = {};  // its name in the directory
   std::string what = {};
@@ -28,20 +28,20 @@ struct Damage {
   // the bucket in front.
   enum class Hides : uint8_t { kNothing, kKeys, kOthers };
   Hides hides = Hides::kNothing;
-  // Behind the one and before the other; empty: from the first, or up to the last.
+  // The lost records lie between these two keys. An empty key means no limit on that side.
   std::string after = {};
   std::string before = {};
 };
 
-// A view of the records that are whole, without those of Bucket::kIndex. What a Scan comes across
-// and cannot read is added to damages(), once.
+// A view of the intact records, without those of Bucket::kIndex. Scan skips each unreadable range,
+// and adds it to damages() once.
 class Rescue : public View {
  public:
-  // NotFound: nothing of a store is in the directory. Reads every table once.
+  // Reads every table once. NotFound: the directory has neither a table nor a manifest.
   static absl::StatusOr<std::unique_ptr<Rescue>> Open(const std::string& directory);
 
   virtual const std::vector<Damage>& damages() const = 0;
-  // Of the files that are read.
+  // The total size of the table and blob files that this view reads.
   virtual uint64_t bytes() const = 0;
 };
 

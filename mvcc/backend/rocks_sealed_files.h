@@ -1,8 +1,7 @@
 #pragma once
 
-// The files of a store for whoever must not change them: nothing is created, written, renamed,
-// locked or removed. CURRENT and the manifest may be others than those on the disk. Private to this
-// folder.
+// A read-only RocksDB environment, for inspecting a corrupt database. It refuses to create, write,
+// rename, lock or remove files, and can supply a manifest from memory. Private to this folder.
 
 #include <memory>
 #include <string>
@@ -12,7 +11,7 @@
 
 namespace etcdd::mvcc {
 
-// `manifest` empty: as on the disk. Otherwise the store in `directory` has this one.
+// Unless `manifest` is empty, RocksDB reads it instead of the manifest in `directory`.
 std::unique_ptr<rocksdb::Env> SealedEnv(const std::string& directory, std::string manifest);
 
 // Writes no info log, which RocksDB would put beside the data.

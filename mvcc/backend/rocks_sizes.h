@@ -19,7 +19,7 @@ namespace etcdd::mvcc {
 
 class RocksSizes {
  public:
-  // `db` outlives this.
+  // `db` must outlive this object.
   RocksSizes(rocksdb::DB* db, Families families) : db_(db), families_(families) { OnLoaded(); }
 
   // As in Backend.
@@ -30,7 +30,7 @@ class RocksSizes {
   double paced_share() const { return paced_share_; }
 
   void OnWrite(uint64_t bytes) { written_bytes_ += bytes; }
-  // Asks RocksDB for its figures. The calls below do that too.
+  // Reads the current sizes from RocksDB. OnLoaded, OnFlush and OnMeasured do that too.
   void Refresh();
   // Counts all records in the files as live, until the next measurement.
   void OnLoaded();
@@ -38,7 +38,7 @@ class RocksSizes {
   void OnFlush(uint64_t table, uint64_t bytes);
   // The number of the newest such table.
   uint64_t last_flush() const;
-  // The measurement includes the flushes up to `last_flush`.
+  // Takes a new measurement from the cleaner, which covers the flushes up to `last_flush`.
   void OnMeasured(uint64_t last_flush, uint64_t live_bytes, const GarbagePressure& pressure);
 
  private:

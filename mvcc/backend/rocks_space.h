@@ -34,11 +34,12 @@ class RocksSpace final : public rocksdb::EventListener,
 
   // Whether a compaction has failed for lack of space in the last seconds.
   bool IsShort() const;
-  // After such a failure, compactions of the same table fail at once, for a while or until the
-  // disk has more room. This ends that time.
+  // After a compaction ran out of space, those of the same table fail at once for a minute, or
+  // until more space is free. This call ends that backoff.
   void TryAgain();
 
-  // On the thread that does the work. `table` is one of the input, and the same in each attempt.
+  // Call both on the compacting thread. `table` is the number of an input table, and identifies the
+  // compaction across retries.
   void BeginCompaction(uint64_t table);
   void EndCompaction(const rocksdb::Status& status);
   // RocksDB calls these for the compactions on its own threads.

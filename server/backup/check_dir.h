@@ -1,7 +1,7 @@
 #pragma once
 
-// What of a data directory is whole and what is damaged, while no member runs on it. Changes
-// nothing. Blocks, and reads everything once.
+// Checks a stopped member's data directory for corruption: its database, WAL and snapshot files. It
+// reports each corrupt or missing file, and the data lost with it. Changes nothing. Blocks.
 
 #include <cstdint>
 #include <memory>
@@ -17,22 +17,22 @@ namespace etcdd::backup {
 
 struct Finding {
   std::string file;  // path
-  std::string what;  // and where
+  std::string what;  // the fault and its place in the file
   std::string lost;  // which revisions, keys or entries are concerned; empty: none
 };
 
 struct DirReport {
-  std::vector<Finding> findings;  // empty: all is whole
-  // Of what can be read.
+  std::vector<Finding> findings;  // empty: the directory is intact
+  // These figures describe the readable data.
   int64_t revision = 0;
   int64_t compact_revision = -1;
   uint64_t records = 0;  // revisions of keys
-  uint64_t index = 0;    // of the log, up to which the storage has it
+  uint64_t index = 0;    // the last raft index applied to the database
   uint64_t last_index = 0;
 };
 
-// Keeps members away while the returned file lives; null: the lock file is missing. Makes nothing.
-// FailedPrecondition: a member runs on the directory.
+// Locks the directory, so that no member can start on it while the returned file is open. Returns
+// null if there is no lock file, and creates none. FailedPrecondition: a member runs on it.
 absl::StatusOr<std::unique_ptr<base::File>> LockUnused(base::FileSystem& fs,
                                                        const server::DataDir& dir);
 

@@ -26,17 +26,17 @@ struct DamagedLog {
 
   std::string metadata;        // empty: no file could be read
   wal::HardState hard_state;   // the last one
-  wal::SnapshotRecord newest;  // the last mark that hard_state allows
-  // The entries that were visited end here; `after` when there are none.
+  wal::SnapshotRecord newest;  // the last snapshot record up to the commit index
+  // The index of the last visited entry, or `after` if there was none.
   uint64_t last_index = 0;
-  uint64_t end_index = 0;  // of the last entry or mark that could be read
+  uint64_t end_index = 0;  // of the last entry or snapshot record that could be read
   uint64_t bytes = 0;      // of the visited entries
-  // Readable entries that cannot be used, since some before them are missing: the first one; 0: no.
+  // The first readable entry that is unusable because earlier ones are missing; 0 if there is none.
   uint64_t first_behind_gap = 0;
 };
 
-// Hands the entries behind index `after` to `visit`, as far as they follow each other, in the order
-// in which they were saved. One that is not beyond the one before it replaces what was there.
+// Calls `visit` for the entries after index `after`, in WAL order, up to the first gap. As in raft,
+// an entry whose index was already visited replaces that entry and all later ones.
 absl::StatusOr<DamagedLog> ReadDamagedLog(
     base::FileSystem& fs, const server::DataDir& dir, uint64_t after,
     absl::FunctionRef<absl::Status(const wal::EntryView& entry)> visit);

@@ -1,7 +1,7 @@
 #pragma once
 
-// What the records of a damaged storage say, and which are missing among them. For check_dir.h and
-// salvage.h.
+// Examines the readable records of a corrupt database, and describes which revisions are missing or
+// invalid. Shared by check_dir.h and salvage.h.
 
 #include <cstdint>
 #include <string>
@@ -14,7 +14,7 @@
 
 namespace etcdd::backup {
 
-// The key bucket's records as they pass by, in order.
+// Checks the key bucket for gaps and malformed records. Call Add for each record, in key order.
 class RecordReview {
  public:
   RecordReview(int64_t compact_revision, std::string path)
@@ -24,7 +24,7 @@ class RecordReview {
 
   const mvcc::Inventory& inventory() const { return inventory_; }
   int64_t revision() const { return last_; }
-  // Revisions that must be there and are not, and records that make no sense.
+  // Returns the missing revisions and the malformed records.
   std::vector<Finding> TakeFindings() { return std::move(findings_); }
 
  private:
@@ -35,7 +35,7 @@ class RecordReview {
   std::vector<Finding> findings_;
 };
 
-// The meta bucket's facts; 0 or -1 when absent.
+// The applied index, term and compaction revision from the meta bucket; the defaults if absent.
 struct StoreFacts {
   uint64_t index = 0;
   uint64_t term = 0;
@@ -43,7 +43,7 @@ struct StoreFacts {
 };
 absl::StatusOr<StoreFacts> ReadFacts(const mvcc::View& view);
 
-// `directory` is where the damaged files are.
+// Converts `damage` to a finding for the operator. `directory` is that of the database.
 Finding Describe(const mvcc::Damage& damage, const std::string& directory);
 
 }  // namespace etcdd::backup

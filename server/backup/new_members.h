@@ -1,7 +1,6 @@
 #pragma once
 
-// A new cluster takes the place of the one that a database knows. It has other members, and it is
-// not being downgraded: no member could join it.
+// Replaces the membership in a database, when a restore or an import makes a new cluster from it.
 
 #include <vector>
 
@@ -14,7 +13,8 @@ namespace etcdd::backup {
 
 raft::ConfState ConfStateOf(const std::vector<membership::Member>& members);
 
-// Into `batch`, what `view` has of others is removed, and a downgrade is cancelled.
+// Adds writes to `batch` that replace the members of `view` with `members`, and clear the list of
+// removed members. They also cancel a downgrade, which would keep new members from joining.
 absl::Status ReplaceMembers(const mvcc::View& view, const std::vector<membership::Member>& members,
                             mvcc::Batch& batch);
 

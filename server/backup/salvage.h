@@ -1,10 +1,10 @@
 #pragma once
 
-// Makes a data directory of what is whole in a damaged one, which stays as it is: the records that
-// can be read, and the entries of the log behind them. A member that starts on the new directory is
-// the same one as before, alone.
+// Builds a new data directory from the intact parts of a corrupt one: the readable database
+// records, and the WAL entries after them. The corrupt directory is not changed. The member keeps
+// its ids if the WAL still has them.
 //
-// No member runs on either. Blocks, and reads everything three times.
+// No member may run on either directory. Blocks, and reads the data several times.
 
 #include <cstdint>
 #include <functional>
@@ -19,16 +19,17 @@
 namespace etcdd::backup {
 
 struct SalvageReport {
-  std::vector<Finding> lost;  // empty: the new directory holds all
+  std::vector<Finding> lost;  // empty: nothing was lost
   uint64_t records = 0;       // revisions of keys that were saved
   int64_t revision = 0;       // the newest of them
-  uint64_t entries = 0;       // of the log, which the first start applies
-  // The cluster had others: the first start needs --force-new-cluster.
+  uint64_t entries = 0;       // saved WAL entries, which the first start applies
+  // The cluster had, or may have had, other members: the first start needs --force-new-cluster.
   bool had_others = false;
 };
 
-// `to` must be absent or empty; whole or not there, as Restore. `free_bytes` says how much room is
-// around a path. FailedPrecondition: a directory is in use. ResourceExhausted: too little room.
+// `to` must be absent or empty. As with Restore, no member can start from it until it is complete.
+// `free_bytes` returns the free disk space at a path. FailedPrecondition: a directory is in use.
+// ResourceExhausted: there is too little disk space.
 absl::StatusOr<SalvageReport> Salvage(
     const Offline& offline, const server::DataDir& from, const server::DataDir& to,
     const std::function<absl::StatusOr<uint64_t>(const std::string& path)>& free_bytes);

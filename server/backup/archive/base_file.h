@@ -1,9 +1,10 @@
 #pragma once
 
-// Bases: a backup of etcd (server/backup/backup_stream.h) with its checksum, packed by zstd.
+// Reads base backups. A base backup is a full copy of the state: a snapshot file in etcd's format
+// (server/backup/backup_stream.h) with its checksum, compressed with zstd.
 //
-// A base is a header without numbers and one frame. `File::bytes` counts the backup and its
-// checksum. Reading blocks on the store.
+// The file consists of a header (header.h) and one zstd frame. `File::bytes` is the uncompressed
+// size, checksum included. Reading blocks on the object store.
 
 #include <string_view>
 
@@ -14,8 +15,9 @@
 
 namespace etcdd::archive {
 
-// Gives `take` the backup in a base, with its checksum, in pieces of at most a MiB. Only OK shows
-// that all was whole. DataLoss names the file. Other errors are those of OpenFile and of `take`.
+// Decompresses `base`, and passes the snapshot file and its checksum to `take` in pieces of at most
+// 1 MiB. Trust the pieces only if the result is OK. DataLoss names the corrupt file. Other errors
+// are those of OpenFile and of `take`.
 absl::Status ReadBasePieces(objects::ObjectStore& store, const File& base,
                             absl::FunctionRef<absl::Status(std::string_view piece)> take);
 

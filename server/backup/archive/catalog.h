@@ -1,6 +1,7 @@
 #pragma once
 
-// What an archive holds, from one listing. It trusts the names; readers check the files.
+// Builds the catalog of an archive from one listing: its timelines, backup chains, restorable
+// ranges and gaps. It opens no file, so corruption shows only when a file is read.
 //
 //   ETCDD_ASSIGN_OR_RETURN(const Catalog catalog, ReadCatalog(store));
 //   const Timeline& timeline = catalog.timelines.back();
@@ -29,7 +30,8 @@ namespace etcdd::archive {
 
 // An idle cluster writes a heartbeat this often; the first may take half as long again.
 inline constexpr absl::Duration kHeartbeatInterval = absl::Minutes(1);
-// So a time this soon after the end of a timeline may only lack its heartbeat.
+// A target time up to this long after a timeline's end is accepted, because the next heartbeat may
+// not have been due yet.
 inline constexpr absl::Duration kSilenceMax = absl::Minutes(2);
 // Clocks that differ by less count as equal.
 inline constexpr absl::Duration kClockSkewMax = absl::Seconds(1);
@@ -38,10 +40,10 @@ inline constexpr absl::Duration kClockSkewMax = absl::Seconds(1);
 struct Generation {
   GenerationId id;
   std::vector<File> bases;
-  // The fewest log files that hold the history which reaches furthest. They may overlap. Where one
-  // begins behind the end of its predecessor, files are missing.
+  // The fewest log files that cover the longest history. They may overlap. If one begins after the
+  // end of the previous one, files are missing.
   std::vector<File> logs;
-  // The other log files: they were merged, or a second shipper wrote them.
+  // Redundant log files: they were merged, or a second member uploaded the same entries.
   std::vector<File> spare_logs;
   std::vector<File> hashes;
   std::vector<File> proofs;
@@ -51,26 +53,27 @@ struct Generation {
   // Chains count them as present.
   uint64_t listed_from = 0;
 
-  // In an order of deletion that leaves no chain with a hole.
+  // All lists of files. Deleting them in this order never leaves a hole in a chain.
   std::array<const std::vector<File>*, 7> Lists() const {
     return {&bases, &proofs, &hashes, &spare_logs, &logs, &heartbeats, &clock_steps};
   }
-  // The last time at which the cluster had nothing after `position`, as far as it is recorded.
+  // The last time at which `position` is known to have been the cluster's newest entry.
   absl::Time LastSeenAt(const Position& position) const;
 };
 
-// A base, and all entries that follow it without a hole, also beyond later bases.
+// A backup chain: a base backup and all entries that follow it without a hole. It does not end at
+// the next base backup.
 struct Chain {
   File base;
   Position end;               // `base.end` if no entry follows
   std::optional<File> proof;  // the newest one that began at this base
   uint64_t log_bytes = 0;     // unpacked, up to `end`; whole files count
-  // Times up to this one restore as `end`: its heartbeat, and kSilenceMax more at the end of the
-  // timeline. Without limit at the end of a timeline that only earlier releases have written.
+  // The latest target time that restores to `end`: the time of its last heartbeat, plus kSilenceMax
+  // at the end of the timeline. Infinite at the end of a timeline without origin records.
   absl::Time restores_until;
 };
 
-// Every revision and every moment from `first` to `last` can be restored.
+// A range in which every state, from `first` to `last`, can be restored.
 struct Span {
   Position first;
   Position last;
@@ -91,17 +94,18 @@ struct Gap {
 struct Timeline {
   TimelineId id;
   Cause cause = Cause::kFirst;  // of its oldest generation that is left
-  // The first tells how it began. Empty: only earlier releases have written it.
+  // The first record says how the timeline began. Empty if only releases without origin records
+  // have written it.
   std::vector<Origin> origins;
   std::vector<Generation> generations;  // oldest first, and so are the next three
   std::vector<Chain> chains;
   std::vector<Span> spans;
-  // Also the one before a timeline that began with a gap or by force, if the archive has its
-  // parent.
+  // Includes the gap between the parent and this timeline, if this one began after missing entries
+  // or with --force-new-cluster, and the parent is still in the archive.
   std::vector<Gap> gaps;
   Position newest;  // of any file; its revision is the highest that a name tells
   absl::Time last_seen = absl::UnixEpoch();  // the latest time of any file, heartbeats included
-  // Of all generations, and the one to a child that began because of the clock.
+  // The clock steps of all generations, and any step that made the cluster begin a child timeline.
   std::vector<File> clock_steps;
   std::optional<File> last_proof;
   std::vector<FaultRecord> faults;
@@ -114,7 +118,7 @@ struct Timeline {
   const Generation& GenerationOf(const File& file) const;
   // The recorded hashes that a replay of `chain` passes, oldest first.
   std::vector<File> HashesOf(const Chain& chain) const;
-  // 0: none is recorded.
+  // The cluster's bootstrap id from the origin records, or 0 if they have none.
   uint64_t BootstrapId() const;
   // Whether `child` took the place of this timeline: the cluster went on there, and not here.
   bool IsSupersededBy(const Origin& child) const;
@@ -124,7 +128,7 @@ struct Catalog {
   // The superseded ones first; then by the time of their newest position, the newest last.
   std::vector<Timeline> timelines;
   std::vector<Origin> origins;               // also of timelines that have no other file
-  std::vector<objects::ObjectInfo> foreign;  // no archive has such names; nothing touches them
+  std::vector<objects::ObjectInfo> foreign;  // objects that are not etcdd's; never touched
 
   const Timeline* Find(const TimelineId& id) const;  // may be null
   bool IsSuperseded(const Timeline& timeline) const;
@@ -132,9 +136,9 @@ struct Catalog {
 
 Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing,
                     const std::map<std::string, uint64_t>& listed_from = {});
-// As if the files with these names were gone.
+// Builds the catalog as if the files named in `damaged` did not exist.
 Catalog MakeCatalogWithout(Listing listing, const std::set<std::string>& damaged);
-// Fails as the listing does.
+// Lists the archive and builds its catalog. Errors are the object store's.
 absl::StatusOr<Catalog> ReadCatalog(objects::ObjectStore& store, const ListingScope& scope = {});
 
 }  // namespace etcdd::archive

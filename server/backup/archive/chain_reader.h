@@ -1,8 +1,9 @@
 #pragma once
 
-// The entries behind a base, each once and in order, a file at a time. It gives only entries whose
-// digests continue the base's. When a file is not listed, or has gone after a merge, it lists the
-// next names. When one is damaged, it takes another that holds the same entries.
+// Reads the log entries after a base backup, in order and one file at a time. It checks by their
+// digests that they continue the base backup's history. If a file is not in the catalog, or a merge
+// has deleted it, the reader lists the archive again. If a file is corrupt, it tries another one
+// with the same entries.
 //
 // Used by one thread at a time; blocks on the store.
 
@@ -30,9 +31,9 @@ class ChainReader {
   // it may be called again.
   absl::StatusOr<std::vector<ArchivedEntry>> Next();
 
-  // Of the last entry that was given, or of the base.
+  // The raft index of the last entry returned; at first that of the base backup.
   uint64_t index() const { return index_; }
-  // What was wrong with files for which others stood in.
+  // The errors of the corrupt files whose entries were read from other files.
   const std::vector<absl::Status>& bypassed() const { return bypassed_; }
 
  private:

@@ -1,7 +1,7 @@
 #pragma once
 
-// Which files of an archive others have replaced. A member and `etcddutl backup prune` decide when
-// to delete them.
+// Finds the files and timelines that newer backups have made unnecessary. It deletes nothing: a
+// member's retention and `etcddutl backup prune` decide when to do that.
 //
 // Each list is in the order of deletion: a crash between two files leaves no chain with a hole.
 // Free functions are thread-safe.
@@ -14,28 +14,30 @@
 
 namespace etcdd::archive {
 
-// What the moments from the base of `kept` on do not need.
+// The files that are needed only to restore states before the base backup of `kept`.
 std::vector<File> FilesBefore(const Timeline& timeline, const Chain& kept);
-// Those that a later heartbeat for the same entry has replaced.
+// The heartbeats for which a later one exists at the same entry.
 std::vector<File> ReplacedHeartbeats(const Timeline& timeline);
 
 // The timelines whose place `timeline` has taken, directly or through others; the oldest first.
 std::vector<const Timeline*> SupersededAncestors(const Catalog& catalog, const Timeline& timeline);
-// Those that may be deleted once `timeline` has this age.
+// The superseded ancestors that may be deleted once `timeline` has this age.
 std::vector<const Timeline*> ExpiredAncestors(const Catalog& catalog, const Timeline& timeline,
                                               absl::Duration age);
-// The record of a forced or restored cluster that lacks the last entries of `parent`. Null if there
-// is none, or an operator has accepted the loss.
+// Returns the origin record of a forced or restored cluster that superseded `parent` without its
+// last entries. Null if there is none, or if an operator has accepted the loss.
 const Origin* LeftBehindBy(const Catalog& catalog, const Timeline& parent);
-// The records with which an operator accepts those losses in the history of `timeline`. They also
-// supersede a parent whose cluster has written again.
+// Returns the origin records to write when an operator accepts the loss of the entries that only
+// ancestors of `timeline` have. They also supersede a parent whose cluster has written again.
 std::vector<Origin> AcceptingOrigins(const Catalog& catalog, const Timeline& timeline);
-// Records that the moments before `kept` are given up, so that their absence is no loss. Blocks.
+// Records that the backups before `kept` have expired, so that checks do not report their files as
+// missing. Blocks.
 absl::Status WriteRetentionMark(objects::ObjectStore& store, const Timeline& timeline,
                                 const Chain& kept);
-// The longest --backup-retention that its writers have recorded; infinite if they recorded none.
+// The longest --backup-retention in the timeline's origin records; infinite if it has none.
 absl::Duration RecordedRetention(const Timeline& timeline);
-// The names of its listed files. The origins, which tell when it expires, only if those are all.
+// The names of the timeline's listed files. The origin records say when it expires and must be
+// deleted last, so they are included only if the listing was complete.
 std::vector<std::string> NamesOf(const Timeline& timeline);
 
 }  // namespace etcdd::archive

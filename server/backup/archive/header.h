@@ -1,9 +1,10 @@
 #pragma once
 
-// Every file of an archive begins with a header: the version of the format, the file's own name,
-// and a few numbers that depend on its kind. It is a frame that zstd skips.
+// Encodes and checks the header that begins every file of an archive. It holds the format version,
+// the file's own name, and a few numbers that depend on the kind of file. It is a skippable zstd
+// frame.
 //
-// Thread-safe. What takes a store blocks.
+// Thread-safe. Functions with an ObjectStore parameter block.
 
 #include <cstddef>
 #include <cstdint>
@@ -28,8 +29,8 @@ inline std::string EncodeHeader(const File& file, const std::vector<uint64_t>& n
   return EncodeHeader(file.Name(), numbers);
 }
 
-// Takes the header off the front of `bytes`, and returns its numbers, `count` at least.
-// DataLoss: it is damaged, or that of another file. FailedPrecondition: a newer etcdd wrote it.
+// Removes the header from the front of `bytes`, and returns its numbers, at least `count` of them.
+// DataLoss: it is corrupt, or belongs to another file. FailedPrecondition: a newer etcdd wrote it.
 absl::StatusOr<std::vector<uint64_t>> TakeHeader(const File& file, size_t count,
                                                  std::string_view* bytes);
 
@@ -39,7 +40,7 @@ struct OpenedFile {
   std::string rest;                               // what was read beyond the header
   std::unique_ptr<objects::ObjectReader> reader;  // null: `rest` is all
 };
-// Fails as the store and TakeHeader do.
+// Opens `file` and checks its header. Errors are those of the object store and of TakeHeader.
 absl::StatusOr<OpenedFile> OpenFile(objects::ObjectStore& store, const File& file, size_t count);
 // Returns the header's numbers, and downloads little else. Fails as OpenFile does.
 absl::StatusOr<std::vector<uint64_t>> ReadHeader(objects::ObjectStore& store, const File& file,

@@ -1,6 +1,6 @@
 #pragma once
 
-// The names of an archive, without the middle of its large folders.
+// Lists the files of an archive. To limit time and memory, it skips the middle of large folders.
 //
 // A store that deletes nothing gains a log file with each upload, or a heartbeat each minute. Of
 // such a folder only the first names are listed, for retention, and the last ones, for uploads and
@@ -23,14 +23,14 @@ namespace etcdd::archive {
 struct ListingScope {
   std::string_view prefix = {};
   std::string_view after = {};
-  // A folder with more names is large. Foreign names beyond this number are left out, too.
+  // A folder with more names counts as large. Also limits the listed objects that are not etcdd's.
   size_t folder_names_max = 8000;
 };
 inline constexpr ListingScope kAllNames{.folder_names_max = SIZE_MAX};
 
 struct Listing {
   std::vector<objects::ObjectInfo> names;
-  // The large folders, each with the index from which on it is listed to its end.
+  // For each large folder, the raft index from which its listing is complete.
   std::map<std::string, uint64_t> listed_from;
 };
 

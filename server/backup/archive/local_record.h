@@ -27,13 +27,13 @@ struct LocalRecord {
   uint64_t fingerprint = 0;
   // Not 0: a restore wrote the record, and the new cluster's own revisions begin with this one.
   int64_t restored_before = 0;
-  // A hash of the archive's URL, and whether it is encrypted. The archive cannot say so while its
-  // volume is not mounted.
+  // A hash of the archive's URL, and whether the archive is encrypted. They are kept here because
+  // an archive on an unmounted volume looks like a new one.
   uint32_t url_hash = 0;
   bool is_encrypted = false;
 };
 
-// For a directory that is restored to `end`, and whose revision is then raised by `raise_by`.
+// Returns the record for a directory restored to `end`, with its revision bumped by `raise_by`.
 LocalRecord RestoredFrom(const TimelineId& timeline, const Position& end, uint64_t raise_by);
 
 // nullopt: there is no such file, or it cannot be read, which is logged.

@@ -1,8 +1,9 @@
 #pragma once
 
-// Log files: committed entries with their times, and what apply must know besides.
+// Writes and reads the archive's log files. They hold committed raft entries, each with its time
+// and the settings needed to apply it again with the same result.
 //
-// Thread-safe. What takes a store blocks.
+// Thread-safe. Functions with an ObjectStore parameter block.
 
 #include <cstdint>
 #include <optional>
@@ -20,10 +21,10 @@
 
 namespace etcdd::archive {
 
-// A file holds about this much, unpacked, or one longer entry.
+// The approximate limit of a log file before compression. A single entry may exceed it.
 inline constexpr uint64_t kLogFileBytes = 8 << 20;
 
-// What the shipping member knew when it applied an entry (server/apply/README.md).
+// The uploading member's settings that affect how an entry is applied (server/apply/README.md).
 struct Rules {
   std::optional<membership::Release> joined_release;  // for apply::ApplierParts
   uint64_t learners_max = 1;
@@ -34,17 +35,17 @@ struct Rules {
 struct ArchivedEntry {
   raft::Entry entry;
   absl::Time time = absl::UnixEpoch();
-  // The member did not see the entry commit, and `time` is only a moment by which it had. It may
-  // have committed as early as the entry before it.
+  // True if `time` is only an upper bound, for example because the member was catching up. The
+  // entry may have committed as early as the entry before it.
   bool time_is_late = false;
   Rules rules;
-  // Of the position behind it. Set by the functions below.
+  // The digest of the history up to and including this entry. Set by the functions below.
   uint64_t digest = 0;
 
   friend bool operator==(const ArchivedEntry&, const ArchivedEntry&) = default;
 };
 
-// The digest of a history with one more entry. Times are not part of it: members differ in them.
+// Extends a history's digest by one entry. It leaves out the time, which differs between members.
 uint64_t NextDigest(uint64_t digest, const raft::Entry& entry);
 
 // The newest entry with a request id. No other history contains that id. So if a member's own
@@ -56,7 +57,7 @@ struct UniqueEntry {
   friend bool operator==(const UniqueEntry&, const UniqueEntry&) = default;
 };
 
-// The end of a log file: all that the next one needs.
+// The state at the end of a log file, from which the next file continues.
 struct Tail {
   GenerationId generation;
   Position position;
@@ -66,7 +67,7 @@ struct Tail {
 
   friend bool operator==(const Tail&, const Tail&) = default;
 };
-// What the first file of a generation follows.
+// The tail to pass to WriteLog for the first file of a generation.
 Tail StartOf(const GenerationId& generation);
 
 struct WrittenLog {
@@ -74,19 +75,19 @@ struct WrittenLog {
   Tail tail;
 };
 struct LogLabel {
-  int64_t revision = 0;  // behind the last entry
+  int64_t revision = 0;  // after the last entry
   uint32_t level = 0;
   uint32_t tag = 0;
 };
-// Sets the entries' digests, and raises times that are before their predecessor's.
-// Requires: there are entries, and they follow `previous` one by one.
+// Uploads `entries` as one log file. It sets their digests, and adjusts their times so that these
+// never decrease. Requires: `entries` is not empty, and follows `previous` without a gap.
 absl::StatusOr<WrittenLog> WriteLog(objects::ObjectStore& store, const Tail& previous,
                                     absl::Span<ArchivedEntry> entries, const LogLabel& label);
 
-// All entries of a file, or none. DataLoss: it is damaged, cut, or not the file that its name says.
-// FailedPrecondition: a newer etcdd wrote it.
+// Decodes all entries of a log file. DataLoss: it is corrupt, truncated, or does not match its
+// name. FailedPrecondition: a newer etcdd wrote it.
 absl::StatusOr<std::vector<ArchivedEntry>> UnpackLog(const File& file, std::string_view bytes);
-// Fails as the store does, too.
+// Downloads and decodes a log file. Errors are those of the object store and of UnpackLog.
 absl::StatusOr<std::vector<ArchivedEntry>> ReadLog(objects::ObjectStore& store, const File& file);
 // Reads the header only.
 absl::StatusOr<Tail> ReadTail(objects::ObjectStore& store, const File& file);

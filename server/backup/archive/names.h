@@ -19,13 +19,13 @@
 
 namespace etcdd::archive {
 
-// The place in a history behind one entry of the log.
+// A point in a cluster's history: the state just after one raft entry.
 struct Position {
   uint64_t index = 0;
-  // Of the generation's entries up to here (NextDigest in log_file.h). Two histories differ in it.
+  // A hash of the generation's entries up to here (NextDigest), which tells histories apart.
   uint64_t digest = 0;
-  // Of the store. Exact for bases, hashes and proofs. At the end of a log file it is too low in a
-  // rare case: when the file ends among entries that the shipper had applied in one step.
+  // The MVCC revision. Exact for base backups, hashes and restore tests. For a log file it can be
+  // too low, if the file ends inside a batch of entries that were applied together.
   int64_t revision = 0;
   // When the entry was applied, in whole microseconds.
   absl::Time time = absl::UnixEpoch();
@@ -66,7 +66,7 @@ struct GenerationId {
 
 enum class FileKind : uint8_t {
   kBase,   // a backup of the state at `end`
-  kLog,    // the entries behind `previous_index`, up to `end`
+  kLog,    // the entries after `previous_index`, up to `end`
   kHash,   // hashes of the live cluster at `end`
   kProof,  // a base and the log up to `end` were restored, and had those hashes
   // At `end.time` the cluster had committed nothing after `end.index`.
@@ -80,22 +80,24 @@ struct File {
   FileKind kind = FileKind::kLog;
   GenerationId generation;
   Position end;
-  // Log: the position before its first entry. Proof: that of the base.
+  // For kLog, the position before its first entry. For kProof, that of the tested base backup.
   uint64_t previous_index = 0;
   uint64_t previous_digest = 0;
   uint64_t bytes = 0;  // log, base: unpacked
-  // Log: how often its entries were merged. Base: it replaces those at `end` with a lower one.
+  // For kLog, how often its entries were merged. Of base backups with the same `end`, the one with
+  // the highest level is preferred.
   uint32_t level = 0;
   uint32_t base_tag = 0;                  // proof: the tag of the base
   absl::Time proved = absl::UnixEpoch();  // proof: when, in whole microseconds
   absl::Time stepped_to = absl::UnixEpoch();
   uint32_t tag = 0;  // random, so that no writer replaces another's file
-  // In the store. From the listing; not part of the name.
+  // The size of the stored object. It comes from the listing, and is not part of the name.
   uint64_t stored_bytes = 0;
 
-  // Of a proof: the files were read, and not replayed.
+  // For kProof: whether the restore test only read the files, without replaying them.
   bool IsOnlyRead() const { return tag == 0; }
-  // A heartbeat at a base's position: retention or an operator has given up all moments before it.
+  // Whether this is the special heartbeat which records that all backups before its position have
+  // expired or were pruned.
   bool IsRetentionMark() const { return kind == FileKind::kHeartbeat && tag == 0; }
   // Names of one kind and generation sort by `end.index`.
   std::string Name() const;
@@ -110,7 +112,7 @@ std::string LogPrefix(const GenerationId& generation);
 // A text that sorts between the log files that end before `index` and the others.
 std::string LogNamesFrom(const GenerationId& generation, uint64_t index);
 
-// `time` as names and files keep it.
+// Rounds `time` down to microseconds, the precision of the archive's names and files.
 absl::Time WholeMicroseconds(absl::Time time);
 
 }  // namespace etcdd::archive

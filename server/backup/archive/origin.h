@@ -40,7 +40,8 @@ struct Origin {
   // The two histories are equal at least up to this entry of the parent, and this revision.
   uint64_t branch_index = 0;
   int64_t branch_revision = 0;
-  // Lower revisions are the parent's. A bump right after the branch skips some.
+  // The first revision that belongs to this timeline. It follows `branch_revision` directly, unless
+  // the revision was bumped at the branch.
   int64_t first_own_revision = 0;
   // Where the parent ended when this record was written: Timeline::newest and Timeline::last_seen.
   uint64_t parent_end_index = 0;
@@ -51,7 +52,7 @@ struct Origin {
   std::string Name() const;
   // Whether the parent's cluster may still run beside this one, whatever the archive shows.
   bool IsBesideParent() const { return reason == Reason::kCopy || reason == Reason::kFork; }
-  // The cluster wrote nothing between the branch and a bump of its revision.
+  // Whether the revision was bumped at the branch, before the cluster wrote anything.
   bool SkipsRevisions() const {
     return first_own_revision > 0 && first_own_revision - 1 > branch_revision;
   }

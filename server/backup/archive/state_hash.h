@@ -26,11 +26,11 @@ struct StateHash {
   friend bool operator==(const StateHash&, const StateHash&) = default;
 };
 
-// Of the state in which the store had these revisions, and its backend had `view`.
-// Aborted: the store was compacted since.
+// Hashes the state at `revision`. `view` and `compact_revision` must have been taken at that
+// revision. Aborted: the store was compacted since.
 absl::StatusOr<StateHash> HashState(const mvcc::Store& store, const mvcc::View& view,
                                     int64_t revision, int64_t compact_revision);
-// Of a store that nobody changes meanwhile.
+// Hashes the current state. Requires: nothing changes the store meanwhile.
 absl::StatusOr<StateHash> HashState(const mvcc::Store& store);
 
 // The bytes of a file of the kind kHash.

@@ -1,6 +1,7 @@
 #pragma once
 
-// One zstd frame with a checksum, in pieces. Each object is used by one thread at a time.
+// Streaming compression and decompression of one zstd frame with a checksum. Each object is used by
+// one thread at a time.
 
 #include <cstddef>
 #include <memory>

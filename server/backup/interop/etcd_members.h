@@ -1,8 +1,8 @@
 #pragma once
 
-// Who is in a cluster of etcd up to 3.5. Older patches of 3.5 leave each member in the database as
-// it was when it joined. Whether it has a vote by now, and its present URLs and name, are in the
-// raft snapshot and in the log behind that.
+// Determines the current members of a cluster of etcd 3.5 or older, whose database may have stale
+// member records. Older 3.5 releases never update a record after the member has joined. Its current
+// name, URLs and learner status are then only in the raft snapshot and the WAL after it.
 //
 // Free functions; thread-safe. They block.
 
@@ -20,18 +20,18 @@
 
 namespace etcdd::backup {
 
-// Whether the members in this database may be old. From 3.6 on they are those that count.
+// Whether the member records may be stale: the cluster version is unknown or below 3.6.
 absl::StatusOr<bool> MayHaveOldMembers(const mvcc::View& database);
 
-// `document`: what a raft snapshot holds (snap/membership_json.h).
+// Parses the members from the data of a raft snapshot (snap/membership_json.h).
 absl::StatusOr<std::vector<membership::Member>> MembersOfSnapshot(std::string_view document);
 
-// Of a data directory of etcd, once its log was applied up to `applied`.
+// Returns the members as of index `applied`, from the snapshot and WAL in etcd's data directory.
 absl::StatusOr<std::vector<membership::Member>> MembersAt(base::FileSystem& fs,
                                                           const server::DataDir& dir,
                                                           uint64_t applied);
 
-// `view` with these members in the place of its own.
+// Wraps `view`, and replaces its member records with `members`.
 std::unique_ptr<const mvcc::View> WithMembers(std::unique_ptr<const mvcc::View> view,
                                               const std::vector<membership::Member>& members);
 

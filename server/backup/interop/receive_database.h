@@ -1,7 +1,8 @@
 #pragma once
 
-// The state that a leader sends with a raft snapshot: an image, or the database file of etcd. That
-// becomes an image, so that everything behind it is the same (server/images/receive_image.h).
+// Receives the database that a leader sends with a raft snapshot. If the leader runs etcd, this
+// converts its bbolt file to etcdd's snapshot format, so that the same code installs both
+// (server/images/receive_image.h).
 
 #include <memory>
 
@@ -11,9 +12,9 @@
 
 namespace etcdd::backup {
 
-// As server::ReceiveImage. The pages of etcd's database come in no order, so it waits in the snap
-// directory, under a name that begins with "tmp". Commit loads it, and meanwhile the disk holds
-// both. The members of `snapshot` count where those of the database may be old (etcd_members.h).
+// Like server::ReceiveImage, but also accepts a bbolt file. That cannot be read as a stream, so it
+// is saved as "tmp*" in the snap directory. Commit converts it, and needs disk space for both
+// copies. If its member records may be stale (etcd_members.h), those of `snapshot` replace them.
 std::unique_ptr<consensus::ImageSink> ReceiveState(server::InstallOptions options,
                                                    const raft::Snapshot& snapshot);
 

@@ -1,7 +1,7 @@
 #pragma once
 
-// Nothing interrupts a call on a dead mount or in the system's resolver. This store makes the calls
-// of another one on detached threads (ADR 0016), so that Cancel() frees their callers.
+// Wraps an object store, and runs its calls on detached threads (ADR 0016). So Cancel() releases
+// the callers even if a call hangs on a dead mount or in DNS, where nothing can interrupt it.
 
 #include <memory>
 

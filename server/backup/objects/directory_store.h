@@ -1,10 +1,10 @@
 #pragma once
 
-// Objects as files below a directory, which several processes may share.
+// An object store in a directory (file:// URLs), which several processes may share.
 //
-// A writer fills a file in the folder `.unfinished`, syncs it, renames it and syncs the folders.
-// That folder also marks the store: once it was seen, a directory without it counts as unmounted,
-// and is not made anew. A copy of a store can be read without the mark.
+// A writer fills a file in the folder `.unfinished`, syncs it, renames it and syncs the folders. If
+// `.unfinished` disappears after the store has seen it, the volume counts as unmounted: calls fail,
+// and nothing is recreated. A copy of a store can be read without that folder.
 //
 // Cancel() cannot end a call that hangs in the kernel; detached_store.h adds that.
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// What the errors of all stores share. Thread-safe.
+// Functions that build the error messages of all object stores. Thread-safe.
 
 #include <string>
 #include <string_view>
@@ -12,7 +12,7 @@
 
 namespace etcdd::objects {
 
-// Text of others, such as the name of a foreign object, as short and plain ASCII.
+// Truncates and escapes untrusted text, such as an object's name, for use in a message.
 inline std::string Printable(std::string_view text) {
   constexpr size_t kBytesMax = 300;
   return absl::CHexEscape(Abseil(text.substr(0, kBytesMax)));

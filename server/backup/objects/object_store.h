@@ -1,6 +1,7 @@
 #pragma once
 
-// A place for named objects that never change: a directory, a bucket of S3, or memory.
+// The interface to a backup repository, which stores named, immutable objects in a directory, an S3
+// bucket or memory.
 //
 // Every call blocks, so none belongs on the loop. Thread-safe: ObjectStore. A reader or a writer is
 // used by one thread at a time, and must not outlive its store.
@@ -55,8 +56,8 @@ class ObjectWriter {
 
   // After an error the writer is of no more use.
   virtual absl::Status Append(std::string_view bytes) = 0;
-  // Makes the object visible and durable, in place of any other of its name. After an error the
-  // object is either there whole or not changed.
+  // Makes the object visible and durable, and replaces any object of the same name. It is atomic:
+  // after an error, the object is either completely written or unchanged.
   virtual absl::Status Commit() = 0;
 };
 
@@ -69,14 +70,14 @@ class ObjectStore {
  public:
   virtual ~ObjectStore() = default;
 
-  // Tries what `access` needs, and says what is missing. With kWrite it creates the directory of
-  // a new store, so it must succeed once before the first write. A store that refuses to delete or
-  // to overwrite passes.
+  // Tests the permissions that `access` needs; an error says what is missing. With kWrite it
+  // creates the directory of a new store, so it must succeed once before the first write. A store
+  // that refuses to delete or to overwrite passes.
   virtual absl::Status Check(Access access) = 0;
 
-  // The first objects whose names begin with `prefix` and are greater than `after`, in the order of
-  // their bytes: `enough` or more, or else all. It has no hole or is an error: a store that is gone
-  // never looks empty. An object that is written or deleted during the call may be left out.
+  // Lists the objects whose names begin with `prefix` and sort after `after`, in byte order. It may
+  // stop once it has `enough`. It skips no object, except perhaps one written or deleted during the
+  // call. A store that is gone gives an error, never an empty list.
   virtual absl::StatusOr<std::vector<ObjectInfo>> ListFirst(std::string_view prefix,
                                                             std::string_view after,
                                                             size_t enough) = 0;
@@ -124,12 +125,12 @@ struct StoreOptions {
   int attempts_max = 5;
   // A request to S3 fails when no byte moves for this long.
   absl::Duration stall_timeout = absl::Seconds(30);
-  // Beyond `attempts_max`, a request is repeated for this long while S3 is overloaded or cannot be
-  // reached, and the log says so. An endpoint that has never answered gets no such time.
+  // While S3 is overloaded or unreachable, a request is retried for this long, even beyond
+  // `attempts_max`, with a warning. This does not apply to an endpoint that has never answered.
   absl::Duration retry_time = absl::Minutes(5);
   // The size of each part of an upload to S3 but the last. An object has at most 10,000 parts.
   size_t part_bytes = size_t{8} << 20;
-  // The store was written before. A directory that holds none is then not mounted, and not new.
+  // Set if the store was written before. An empty directory then counts as unmounted, not as new.
   bool must_exist = false;
   // For a command that root runs: new files in a directory belong to that directory's owner.
   bool keeps_owner = false;
@@ -150,7 +151,7 @@ bool IsInColdStorage(const absl::Status& status);
 inline constexpr char kKmsKeyRemedy[] =
     "; enable the object's KMS key, and allow kms:Decrypt and kms:GenerateDataKey on it";
 bool LacksKmsKey(const absl::Status& status);
-// Either of the two. The store may still give other objects.
+// Whether the object is in cold storage or lacks its KMS key. Other objects may still be readable.
 inline bool IsInaccessible(const absl::Status& status) {
   return IsInColdStorage(status) || LacksKmsKey(status);
 }

@@ -1,4 +1,4 @@
-// Puts a store together from its URL: the place, then cancellation, then encryption.
+// Implements OpenObjectStore: a directory or S3 store, wrapped for cancellation and encryption.
 
 #include <cstdlib>
 #include <optional>

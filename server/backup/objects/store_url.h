@@ -1,7 +1,7 @@
 #pragma once
 
-// The URLs of stores. A URL that holds a credential is refused, and no error repeats any part of a
-// URL but its scheme. Thread-safe.
+// Parses the URLs of object stores and HTTP endpoints. A URL that holds a credential is refused,
+// and no error repeats any part of a URL but its scheme. Thread-safe.
 
 #include <string>
 #include <string_view>
@@ -15,7 +15,7 @@ struct StoreUrl {
   enum class Kind { kDirectory, kS3 };
 
   Kind kind = Kind::kDirectory;
-  // Of a directory: absolute, without a slash at the end. In a bucket: empty, or with one.
+  // A directory's absolute path, without a final slash; or an S3 prefix, with one unless empty.
   std::string path;
   std::string bucket;
   // Parameters; empty where not given.

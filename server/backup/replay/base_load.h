@@ -1,6 +1,6 @@
 #pragma once
 
-// A base of an archive becomes a storage. Blocks.
+// Loads a base backup from the archive into a new database, the first step of a restore. Blocks.
 
 #include <cstdint>
 #include <memory>
@@ -15,20 +15,20 @@
 
 namespace etcdd::replay {
 
-// Gives `take` the database in a base, piece by piece, and then compares its checksum.
-// DataLoss names the base. Other errors are those of the store and of `take`.
+// Passes the bbolt database in `base` to `take`, piece by piece, and then verifies its SHA-256.
+// DataLoss names the base backup. Other errors are those of the object store and of `take`.
 absl::Status ReadBase(objects::ObjectStore& store, const archive::File& base,
                       absl::FunctionRef<absl::Status(std::string_view piece)> take);
 
-// Writes that database to a compressed file at `path`, which is gone with the result.
-// Fails as ReadBase does.
+// Downloads that database into a compressed scratch file, and opens it. The file at `path` is
+// unlinked at once, so destroying the reader frees its space. Fails as ReadBase or the disk does.
 absl::StatusOr<std::unique_ptr<bolt::FileReader>> UnpackBase(
     const ReplayOptions& place, const archive::File& base, const std::string& path,
     absl::FunctionRef<absl::Status(uint64_t done_bytes)> progress);
 
-// Makes a backend in the new directory `path`. For a while that file lies beside it.
-// `progress` hears of the bytes so far, which end at about twice the base's.
-// OutOfMemory: a store could not be opened on it within ReplayOptions::memory_bytes.
+// Creates a backend from `base` in the new directory `path`, with a scratch file beside it.
+// `progress` gets the bytes processed so far, in the end about twice `base.bytes`. OutOfMemory: the
+// keys and their history would not fit into ReplayOptions::memory_bytes.
 absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(
     const ReplayOptions& place, const archive::File& base, const std::string& path,
     absl::FunctionRef<absl::Status(uint64_t done_bytes)> progress);

@@ -1,7 +1,7 @@
 #pragma once
 
-// Loading a store and hashing it are single scans of a backend, which take minutes for a large one.
-// A member that stops must not wait for them.
+// Makes a backend's scans cancellable. Loading or hashing a large store is one scan that takes
+// minutes, and a member's shutdown must not wait for it.
 //
 // Thread-safe.
 
@@ -13,10 +13,11 @@
 
 namespace etcdd::replay {
 
-// Cancelled once the flag is set. It may be null.
+// Returns Cancelled if the flag is set. `cancelled` may be null.
 absl::Status CheckCancelled(const std::atomic<bool>* cancelled);
 
-// `backend`, but its scans end as CheckCancelled says. The flag must outlive the result.
+// Wraps `backend`, so that its scans end with Cancelled once the flag is set. The flag must outlive
+// the result.
 std::shared_ptr<mvcc::Backend> Cancellable(std::shared_ptr<mvcc::Backend> backend,
                                            const std::atomic<bool>* cancelled);
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// Reads every file of an archive's timelines to its end, without a replay. Blocks.
+// Finds the corrupt and the missing files of an archive, without restoring it. Blocks.
 
 #include <set>
 #include <string>
@@ -12,17 +12,17 @@
 
 namespace etcdd::replay {
 
-// One error for each file that is damaged, cut, or not what its name says. A file that has gone
-// since the listing is no error: merges and retention delete files. The error of the result is the
-// store's, or see ReplayOptions.
+// Reads the timeline's files completely. Returns one error for each that is corrupt, truncated, or
+// does not match its name. It skips files deleted since the listing, as by a merge or retention.
+// The call itself fails on other errors of the object store, or as ReplayOptions describes.
 absl::StatusOr<std::vector<absl::Status>> CheckFiles(const ReplayOptions& place,
                                                      const archive::Timeline& timeline);
 
-// One error for each place where the names show that a file is missing, and is not given up.
+// Returns one error for each place where the listing lacks files that have not expired.
 std::vector<absl::Status> FindMissingFiles(const archive::Timeline& timeline);
 
-// A listing may leave out both a merged file and its parts. So this lists again, a few times, while
-// files seem to be missing. The result lacks the `damaged` files.
+// Reads the catalog, without the `damaged` files. A listing during a merge can miss both the merged
+// file and its parts, so this lists up to three times while files seem to be missing.
 absl::StatusOr<archive::Catalog> ReadSteadyCatalog(objects::ObjectStore& store,
                                                    const archive::ListingScope& scope = {},
                                                    const std::set<std::string>& damaged = {});

@@ -17,9 +17,9 @@
 
 namespace etcdd::replay {
 
-// Returns what is wrong with files for which others stood in. The unpacked base lies at
-// `scratch_path` meanwhile. DataLoss names the file that is damaged or missing. Other errors are
-// those of ReplayOptions, the store and the disk.
+// Returns the errors of the corrupt files whose entries were read from other files. It unpacks the
+// base backup at `scratch_path`. DataLoss names a needed file that is corrupt or missing. Other
+// errors are those of ReplayOptions, the object store and the disk.
 absl::StatusOr<std::vector<absl::Status>> ReadChain(const ReplayOptions& place,
                                                     const archive::Timeline& timeline,
                                                     const archive::Chain& chain,

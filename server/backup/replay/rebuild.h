@@ -1,7 +1,7 @@
 #pragma once
 
-// The state of a cluster at one moment, from its archive: a base is loaded, and the entries behind
-// it are replayed. The last hash that the live cluster recorded on the way is compared.
+// Rebuilds a cluster's state at a recovery target: loads a base backup, and replays the entries
+// after it. It checks the state against the last hash that the live cluster recorded in that range.
 //
 // Blocks.
 
@@ -19,11 +19,11 @@
 namespace etcdd::replay {
 
 struct Rebuilt {
-  std::unique_ptr<Replayer> state;  // settled
+  std::unique_ptr<Replayer> state;  // Settle() has been called
   archive::File base;
   archive::Position end;                         // with the store's own revision
-  std::optional<archive::Position> compared_at;  // nothing: no hash lay on the way
-  // What is wrong with files that it could do without.
+  std::optional<archive::Position> compared_at;  // nullopt: no hash was compared
+  // The errors of the corrupt or missing files that the replay could do without.
   std::vector<absl::Status> bypassed;
 
   uint64_t entries() const { return end.index - base.end.index; }
@@ -35,12 +35,12 @@ struct RebuildOptions {
   bool compare_hash = true;
 };
 
-// From the first of `chains` whose base is whole. Requires: there is one, and all lead to the
-// moment (ChainsTo).
-//   DataLoss    a file is damaged or missing, and is named; or the hashes differ
-//   OutOfRange  the entries do not tell the state at that time
-// Both name the nearest moments that can be restored. Others: see ReplayOptions; the store's, the
-// disk's.
+// Tries `chains` in order, and moves to the next one if a base backup is corrupt or missing.
+// Requires: `chains` is not empty, and all reach the target (ChainsTo).
+//   DataLoss    a needed file is corrupt or missing, and is named; or the hashes differ
+//   OutOfRange  the recorded times do not determine the state at the target time
+// Where possible, the error names the nearest targets that can be restored. Other errors are those
+// of ReplayOptions, the object store and the disk.
 absl::StatusOr<Rebuilt> Rebuild(const ReplayOptions& place, const archive::Timeline& timeline,
                                 const std::vector<const archive::Chain*>& chains,
                                 const RebuildOptions& options);

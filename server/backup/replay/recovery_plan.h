@@ -1,7 +1,8 @@
 #pragma once
 
-// What a recovery from an archive would restore, or why it would fail. A restore carries the plan
-// out; `backup verify`, the restore test and each member's dry run report it.
+// Plans a recovery from the catalog alone: which timeline and chain it uses, and what it cannot
+// restore. A restore carries the plan out; `backup verify`, the restore test and each member's dry
+// run report it.
 //
 // Pure functions. Their results point into the catalog.
 
@@ -27,7 +28,7 @@ struct RecoveryRequest {
 
 struct RecoveryPlan {
   const archive::Timeline* timeline = nullptr;
-  RecoveryTarget target;                  // before the wanted one only with `shortfall`
+  RecoveryTarget target;                  // earlier than requested only with `shortfall`
   const archive::Chain* chain = nullptr;  // the best of ChainsTo
   archive::Span window;                   // the timeline's last span
 
@@ -38,7 +39,7 @@ struct RecoveryPlan {
   bool has_lost_files = false;  // the files of the gap were in the archive
 };
 
-// In the catalog's order. An empty `prefix` gives all.
+// The timelines whose names begin with `prefix`, in the catalog's order.
 Timelines TimelinesNamed(const archive::Catalog& catalog, const std::string& prefix);
 
 // NotFound: there is no such timeline. Other errors are those of ChooseTimeline.

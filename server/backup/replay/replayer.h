@@ -1,11 +1,11 @@
 #pragma once
 
-// Applies committed entries to a storage on which no member runs. It has the member's own
-// replicated state and Applier, so every entry is decided as it was then.
+// Applies archived entries to a database outside a running member. It uses the same ReplicatedState
+// and Applier as a member, so each entry has the effect that it had in the live cluster.
 //
-// Changes of members reach only the list of members, because a restore starts raft anew.
+// A membership change updates only the member list, because a restore starts a new raft log.
 //
-// Confined to one thread at a time; blocks on the disk. After an error it is of no more use.
+// Used by one thread at a time; blocks on the disk. It must not be used after an error.
 
 #include <cstdint>
 #include <functional>
@@ -24,7 +24,7 @@
 
 namespace etcdd::replay {
 
-// The parts of ReplayOptions::memory_bytes.
+// Divides ReplayOptions::memory_bytes among the backend, the values and the keys.
 struct MemoryShares {
   explicit MemoryShares(uint64_t memory_bytes);
 
@@ -43,10 +43,10 @@ class Replayer {
 
   // Requires: the entry follows the last one, or the base.
   absl::Status Apply(const archive::ArchivedEntry& archived);
-  // Writes what was applied, and removes what was compacted. Then store() shows all of it.
+  // Writes the pending batch, and removes compacted records. Call it before reading store().
   absl::Status Settle();
 
-  // Of the last entry that was applied.
+  // The revision after the last applied entry.
   int64_t revision() { return store().latest_revision(); }
   mvcc::Store& store() { return state_.store(); }
 

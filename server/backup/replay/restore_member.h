@@ -1,6 +1,7 @@
 #pragma once
 
-// A moment of an archive becomes a storage, or a member's whole data directory.
+// Restores the state at a recovery target from the archive, into a database or into a complete data
+// directory.
 //
 // Blocks.
 
@@ -15,8 +16,9 @@
 
 namespace etcdd::replay {
 
-// A raised revision is a multiple of this, and at least so far above the archive's highest. So it
-// is also above the writes that never reached the archive, and stays the same while that grows.
+// RaisedRevision returns the revision to which a restore bumps: a multiple of this step, more than
+// one step above the archive's highest revision. The margin covers writes that were never archived.
+// The rounding gives members the same result even if the archive grows a little meanwhile.
 inline constexpr int64_t kRaiseStep = 1'000'000'000;
 absl::StatusOr<int64_t> RaisedRevision(const archive::Catalog& catalog);
 
@@ -27,15 +29,17 @@ struct RestorePoint {
   bool compare_hash = true;
 };
 
-// Makes the storage of the moment in `path`. `finish` gets it, with the number by which to raise
-// its revision. It is closed afterwards, and the result has no state.
+// Restores the state at `point` into a new database at `path`. Then it calls `finish` with the
+// database, the position reached, and the amount by which `finish` must bump the revision. The
+// database is closed afterwards, and the result's `state` is null.
 absl::StatusOr<Rebuilt> RebuildIn(
     const RestorePoint& point, const ReplayOptions& place, const std::string& path,
     absl::FunctionRef<absl::Status(const std::shared_ptr<mvcc::Backend>&, const archive::Position&,
                                    uint64_t raise_by)>
         finish);
 
-// As backup::Restore, from the archive.
+// Creates the data directory `dir` for a member of a new cluster, like backup::Restore but from the
+// archive. Members that were restored to different states get different cluster ids.
 absl::StatusOr<Rebuilt> RestoreMember(const RestorePoint& point, const ReplayOptions& place,
                                       const backup::Offline& offline,
                                       backup::RestoreOptions options, const server::DataDir& dir);

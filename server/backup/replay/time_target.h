@@ -1,6 +1,7 @@
 #pragma once
 
-// Decides where a replay to a time stops, and whether the archive's records determine that place.
+// Decides at which entry a restore to a target time stops. It refuses the target if a clock step or
+// an imprecise timestamp makes that entry uncertain.
 //
 // Used by one thread at a time.
 
@@ -13,7 +14,7 @@
 
 namespace etcdd::replay {
 
-// Whether entries that were written after `time` may have the earlier time of this clock step.
+// Whether this clock step may have given entries written after `time` a timestamp up to `time`.
 bool IsHiddenByStep(const archive::File& step, absl::Time time);
 
 class TimeTarget {
@@ -29,10 +30,11 @@ class TimeTarget {
              absl::Time time)
       : timeline_(*timeline), generation_(*generation), time_(time) {}
 
-  // `reached` is the last applied entry. OutOfRange: `next` may be from before the time.
+  // Decides what to do with `next`. `reached` is the last applied entry. OutOfRange: `next` has a
+  // later timestamp than the target, but may have been committed before it.
   absl::StatusOr<Step> StepFor(const archive::ArchivedEntry& next,
                                const archive::Position& reached) const;
-  // OutOfRange: the last applied entries may be from after the time.
+  // Call after the replay. OutOfRange: the last applied entries may be later than the target.
   absl::Status CheckEnd(const archive::Position& reached) const;
 
  private:

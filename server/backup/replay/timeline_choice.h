@@ -1,7 +1,7 @@
 #pragma once
 
-// Which timeline a recovery target means. Only the archive's origin records relate timelines; their
-// times and ids do not.
+// Chooses the timeline from which to restore a recovery target. Only the origin records say how
+// timelines are related; their times and ids do not.
 //
 // Free functions are thread-safe.
 
@@ -16,13 +16,13 @@ namespace etcdd::replay {
 
 using Timelines = std::vector<const archive::Timeline*>;
 
-// The timelines that the target may mean: one for each history that no other has superseded and
-// that existed at the target. That is the history's last timeline, or the ancestor that has the
-// target.
+// Returns the candidates for `target`. For each timeline that is not superseded, that is the
+// timeline itself or the ancestor that covers the target, if there is one.
 Timelines TimelinesMeant(const Timelines& timelines, const RecoveryTarget& target);
 
-// The only one of those, if it can restore the target. OutOfRange names the nearest moments.
-// FailedPrecondition: there are several. Requires: there are timelines, in the catalog's order.
+// Returns the only candidate. FailedPrecondition: there are several. OutOfRange: the target cannot
+// be restored; the text names the nearest that can. Requires: `timelines` is not empty, and is in
+// the catalog's order.
 absl::StatusOr<const archive::Timeline*> ChooseTimeline(const Timelines& timelines,
                                                         const RecoveryTarget& target,
                                                         absl::Time now);

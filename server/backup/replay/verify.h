@@ -1,7 +1,7 @@
 #pragma once
 
-// The proof that a chain restores: its base and entries are replayed in scratch space, and the
-// result is compared with a hash that the live cluster recorded.
+// The restore test: restores a backup chain in a scratch directory, and compares the result with a
+// hash that the live cluster recorded.
 //
 // Blocks for as long as a restore takes, and does the work on the calling thread: give it one of
 // low priority. It writes nothing to the archive or to the log.
@@ -15,8 +15,8 @@
 
 namespace etcdd::replay {
 
-// Without a state. If no hash was compared, the chain has none: it restores, but that proves no
-// more than its checksums.
+// `state` is null. If `compared_at` is empty, the chain has no recorded hash: it restores, but only
+// its checksums were verified.
 using Verified = Rebuilt;
 
 // Replays `chain` up to `chain.end`, which a caller may lower to the position of a hash.

@@ -1,9 +1,10 @@
 #pragma once
 
-// Continuous backup, as one member takes part in it.
+// Runs one member's part of the continuous backup: WAL archiving, base backups, restore tests,
+// retention and dry runs. Every member with --backup-url has one Archiver.
 //
 //   Archiver archiver(context);          // begins at once
-//   archiver.status();                   // for metrics and pages
+//   archiver.status();                   // for metrics and HTTP endpoints
 //   archiver.Finish([] { ... });         // an orderly stop
 //   ...destroy it, cancel the store, join the threads...
 //
@@ -32,8 +33,8 @@ struct Status {
   bool ships = false;
   std::string timeline;          // empty: not found or begun yet
   Position archived;             // a follower hears of it a few seconds later
-  absl::Duration lag;            // the age of the oldest applied entry behind `archived`
-  absl::Duration usual_lag_max;  // while all works
+  absl::Duration lag;            // the age of the oldest applied entry after `archived`
+  absl::Duration usual_lag_max;  // the highest lag in normal operation
   uint64_t backlog_bytes = 0;
   absl::Duration retention;
   DryRun dry_run;
@@ -41,24 +42,24 @@ struct Status {
   bool speaks_for_cluster = false;  // it uploads, or no member does
   // False while a member that waits for its cluster has not seen the archive's end.
   bool knows_lag = true;
-  // Of a member that is out of touch with its cluster: the revisions that only the archive has.
+  // If the member has lost contact with its cluster: how many revisions the archive is ahead of it.
   int64_t revisions_behind = 0;
 
-  // Only while it ships.
+  // These fields are set only while this member uploads.
   std::optional<Span> restorable;  // the newest; nothing: the newest entries have no base
   std::optional<absl::Time> last_base;
   std::string last_base_name;
   uint64_t stored_bytes = 0;  // of the timeline
   absl::Status base_failure;
 
-  // Only while it speaks for the cluster.
+  // Corruption and failed or partial restore tests are reported only if `speaks_for_cluster`.
   uint64_t damaged_files = 0;
   std::string damage;  // of the first one
   absl::Status proof_failure;
   bool proof_is_partial = false;
 
   std::optional<absl::Time> last_proof;
-  absl::Status store_failure;  // of the last attempt to ship or to look
+  absl::Status store_failure;  // of the last attempt to upload or to list
 
   // Since the member's start.
   uint64_t shipped_bytes = 0;
@@ -71,8 +72,8 @@ class Archiver {
   explicit Archiver(Context context);
   ~Archiver() { context_.loop->Cancel(timer_); }
 
-  // `done` runs once the archive has all that is applied now, or has failed to take it, and after
-  // Options::finish_timeout at the latest.
+  // Call at shutdown. `done` runs once all applied entries are uploaded or the upload has failed,
+  // and after Options::finish_timeout at the latest.
   void Finish(base::Task done);
 
   void CheckAgain() { recovery_check_.CheckAgain(); }
@@ -88,7 +89,7 @@ class Archiver {
   base::TimerId timer_ = 0;
 };
 
-// `status` is called on the loop, for each page of metrics.
+// Registers the backup's metrics. Each scrape calls `status` on the loop.
 void AddMetrics(const std::function<Status()>& status, base::Metrics* metrics);
 
 }  // namespace etcdd::archive

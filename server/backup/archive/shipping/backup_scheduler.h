@@ -122,7 +122,7 @@ class BackupScheduler {
   const std::shared_ptr<FileChecker> checker_;  // shared with the task on the bulk thread
   const std::shared_ptr<std::atomic<bool>> stops_check_ = std::make_shared<std::atomic<bool>>();
 
-  // Of the last listing. The two timelines share in owning it.
+  // The result of the last listing. The two timeline pointers keep their catalogs alive.
   std::shared_ptr<const Catalog> catalog_;
   std::shared_ptr<const Timeline> timeline_;
   std::shared_ptr<const Timeline> usable_;

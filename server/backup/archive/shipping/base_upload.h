@@ -1,7 +1,7 @@
 #pragma once
 
-// One base on its way into the archive. Reading a piece and storing it are separate tasks, so the
-// view of the storage, which holds disk space, can be given up while the store hangs.
+// Uploads one base backup. Reading a piece and uploading it are separate tasks. So if the object
+// store hangs, the database view, which keeps disk space in use, can still be released.
 //
 // Confined to the loop.
 
@@ -19,13 +19,13 @@ namespace etcdd::archive {
 
 class BaseUpload {
  public:
-  // Of the state that the member has now. `done` may destroy this object.
+  // The constructor starts a backup of the member's current state. `done` may destroy this object.
   using Done = absl::AnyInvocable<void(absl::StatusOr<File>)>;
   BaseUpload(const Context* context, WalArchiver* wal_archiver, uint32_t level, Done done);
   ~BaseUpload();
 
  private:
-  struct Reading;  // the view, and what packs it
+  struct Reading;  // the database view and the compressor
   struct Piece {
     std::string bytes;
     bool is_last = false;
@@ -34,10 +34,10 @@ class BaseUpload {
   void Measure();
   void ReadPiece();
   void StorePiece(Piece piece);
-  // Gives up the view if the step that begins now takes too long.
+  // Restarts the timer that releases the view if the next step takes too long.
   void Watch();
   void DropView();
-  // False: the upload has ended, and this object may be gone.
+  // Returns whether the upload continues. If not, `done` has run and may have destroyed this.
   bool GoesOn(const absl::Status& status);
 
   const Context& context_;

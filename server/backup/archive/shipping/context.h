@@ -1,6 +1,6 @@
 #pragma once
 
-// What the parts of shipping share: options, threads, the store and the member.
+// The options and dependencies that the classes in this folder share.
 
 #include <algorithm>
 #include <atomic>
@@ -31,14 +31,14 @@ namespace etcdd::archive {
 
 struct Options {
   absl::Duration retention = absl::Hours(7 * 24);
-  // A base follows after this time if anything was written, or when the member has compacted this
-  // much log since the last base, and twice that base.
+  // A new base backup is due after `base_interval` if anything was written. It is due sooner if the
+  // log compacted since the last one reaches both `base_log_bytes` and twice that backup's size.
   absl::Duration base_interval = absl::Hours(24);
   uint64_t base_log_bytes = uint64_t{1} << 30;
   absl::Duration proof_interval = absl::Hours(6);
-  // The log that a member keeps for the archive. Beyond it the archive gets a gap.
+  // The most log that a member retains for upload. Beyond this limit the archive may get a gap.
   uint64_t backlog_bytes_max = uint64_t{1} << 30;
-  // No timeline in the archive is continued.
+  // The member was started with --force-new-cluster, so it must not continue the old timeline.
   bool forced_new_cluster = false;
   std::string restore_timeline;  // --backup-restore-timeline
   bool is_encrypted = false;     // the store has a key
@@ -55,25 +55,26 @@ struct Options {
 
   // Only tests change the rest.
   uint64_t file_bytes = kLogFileBytes;
-  // How often the shipper and the others list the end of the archive while entries come.
+  // How often the uploading member and the others list the archive's end while entries arrive.
   absl::Duration shipper_look_interval = absl::Seconds(10);
   absl::Duration follower_look_interval = absl::Seconds(2);
-  // A follower ships when the archive has not moved for this long, and half of it for each rank.
+  // A follower starts to upload when the archive has not grown for this long. It waits another half
+  // of this time for each member with a lower id.
   absl::Duration stall_timeout = absl::Seconds(5);
   absl::Duration chores_interval = absl::Seconds(10);
   size_t merge_files = 32;
   // Merged files stay this long, so that every listing finds them or their replacement.
   absl::Duration merge_grace = absl::Seconds(30);
-  // A stop waits this long for the rest.
+  // How long a shutdown waits for the last uploads.
   absl::Duration finish_timeout = absl::Seconds(3);
   // Each restore test reads at least this much of the files that were read before.
   uint64_t read_again_bytes = uint64_t{1} << 30;
 
-  // Often enough that a whole retention without a heartbeat means a cluster that does not run.
+  // Shorter for a short retention, so that a running cluster writes heartbeats within that period.
   absl::Duration HeartbeatInterval() const {
     return std::clamp(retention / 4, absl::Seconds(1), kHeartbeatInterval);
   }
-  // With fewer uploads there are fewer listings, and followers wait longer for the leader.
+  // Returns a copy whose listing intervals and stall timeout grow with `ship_interval`.
   Options WithScaledIntervals() const {
     const absl::Duration more =
         std::max(ship_interval - Options().ship_interval, absl::ZeroDuration());
@@ -104,7 +105,7 @@ enum class Tested : uint8_t {
 using RestoreTester = std::function<absl::StatusOr<Tested>(
     const Timeline& timeline, const Chain& chain, const std::atomic<bool>& cancelled)>;
 
-// What another member of the cluster has last told of its backup.
+// The backup status that another member last reported.
 struct Peer {
   std::string name;
   std::optional<absl::Duration> retention;  // nothing: it does not answer, or does not tell

@@ -1,8 +1,9 @@
 #pragma once
 
-// A dry run of the recovery from the loss of all members, with what a new machine would have: the
-// member's URL, its key file and --backup-restore-timeline. It passes if the plan (recovery_plan.h)
-// leads to this member's own newest writes. It lists the archive, and reads three headers.
+// Checks, without restoring anything, that the cluster could be recovered after the loss of all
+// members. It uses only what a new machine would have: --backup-url, the key file and
+// --backup-restore-timeline. It passes if the recovery plan (recovery_plan.h) reaches this member's
+// newest archived writes. It lists the archive and reads a few headers.
 
 #include <cstdint>
 #include <optional>
@@ -18,19 +19,19 @@
 
 namespace etcdd::archive {
 
-// What the member knew before the listing, and the listing must therefore show.
+// What the member knew before the dry run. The archive's listing is checked against it.
 struct Expectation {
   Options options;
   absl::Time now;
   std::optional<Tail> tail;
-  // Of the data directory, for a member that lacks the quorum to find its tail.
+  // The timeline in the data directory's record. Used if the member has no quorum to find `tail`.
   std::optional<TimelineId> recorded_timeline;
   uint64_t bootstrap_id = 0;  // likewise
   std::vector<Peer> peers;
   std::set<std::string> damaged;
-  // No member has findings of its own about the files, so the recorded faults count.
+  // Whether to use the archive's fault records, because no member reports its own checks.
   bool trusts_records = false;
-  // An encrypted header costs 64 KiB. Without this, only the permission and the key are tested.
+  // If false, only the permission and the key are tested. An encrypted header costs a 64 KiB read.
   bool reads_headers = true;
 };
 
@@ -55,7 +56,7 @@ struct Period {
   absl::Time to;
 };
 
-// An empty text is no finding.
+// The result of a dry run. A string that describes a problem is empty if there is none.
 struct DryRun {
   std::optional<absl::Time> time;  // nothing: there was none yet
   std::optional<Span> window;      // set if it has passed

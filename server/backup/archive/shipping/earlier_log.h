@@ -35,9 +35,9 @@ class EarlierLog {
   bool MayHave(uint64_t index) const { return lost_before_ <= index && index <= last_index_; }
   // As Source::Read. Requires: MayHave(first).
   void Read(uint64_t first, uint64_t last, uint64_t bytes_max, Source::ReadDone done);
-  // Once `first` is after the last entry, the files are closed and nothing more is read.
+  // Retains the entries from `first` on. If that is after the last entry, it closes the files.
   void Hold(uint64_t first);
-  // From the held entry on. It is 0 before the first Hold, and until a Read has scanned the files.
+  // The size of the retained entries. 0 until Hold was called and a Read has scanned the files.
   uint64_t held_bytes() const;
 
  private:

@@ -8,8 +8,8 @@
 
 namespace etcdd::archive {
 
-// OK if `store` reads the archive's origin records, or its newest files if it gives no origin.
-// FailedPrecondition: their encryption is not that of `store`. Other errors are the store's.
+// Tests the key by reading the archive's origin records, or its newest files if no origin record is
+// readable. FailedPrecondition: the encryption differs. Other errors are the object store's.
 absl::Status CheckEncryption(objects::ObjectStore& store, const Catalog& catalog);
 
 // Writes the record, and checks the archive again: two members may find it empty at the same time.

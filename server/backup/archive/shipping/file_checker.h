@@ -1,7 +1,7 @@
 #pragma once
 
-// Reads the bases and log files of timelines to their ends. A restore test replays only the newest
-// chain; this finds damage in the files that earlier moments need.
+// Finds corrupt base backups and log files by reading them completely. A restore test replays only
+// the newest chain, so it misses the files that earlier recovery targets need.
 //
 // A round reads every file that this process has not read yet, and reads others again within a
 // budget, those first that were read longest ago.
@@ -31,9 +31,10 @@ class FileChecker {
   // The store outlives this object.
   explicit FileChecker(objects::ObjectStore* store) : store_(*store) {}
 
-  // The member's own timeline is the last.
-  // It leaves out what has long expired, if the moments from `since` on are to be kept.
-  // `again_bytes` counts stored bytes. Errors: the store's, and Cancelled; what was read counts.
+  // Runs one round. The member's own timeline must be last in `timelines`. `since` is the start of
+  // the retention period; files that expired long before it are skipped. `again_bytes` is the
+  // budget for rereading, in stored bytes. Progress is kept after Cancelled or an object store's
+  // error.
   absl::StatusOr<Findings> Round(const std::vector<const Timeline*>& timelines, absl::Time since,
                                  uint64_t again_bytes, const std::atomic<bool>& cancelled);
 

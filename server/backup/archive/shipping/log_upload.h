@@ -30,7 +30,7 @@ struct UploadedLog {
   std::optional<File> last_step;
 };
 
-// Times never go back in a log, so a step of the clock gets its own file first.
+// Times never decrease in a log file. If the clock went back, this first uploads a kClockStep file.
 absl::StatusOr<UploadedLog> UploadLog(objects::ObjectStore& store, LogUpload upload);
 
 }  // namespace etcdd::archive

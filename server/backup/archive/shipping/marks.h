@@ -1,7 +1,7 @@
 #pragma once
 
-// When each batch of entries was applied, and to which revision it led. The log has neither. Every
-// member notes them until the archive has the entries, since any member may have to ship them.
+// Remembers the time and the resulting revision of each applied batch, which the raft log lacks.
+// Every member keeps these marks until the entries are archived, since it may have to upload them.
 //
 // Confined to the loop.
 
@@ -23,17 +23,18 @@ struct Mark {
 
 class Marks {
  public:
-  // 10 MiB. Beyond it, every two become one, and times get coarser.
+  // About 10 MiB. At this limit, pairs of marks are merged, and times become less precise.
   static constexpr size_t kCountMax = 1 << 18;
 
   // Requires: its index is not below the last one's.
   void Add(const Mark& mark);
-  // Those before `index` become one late mark: the archive may lose entries that it had.
+  // Drops the marks before `index` except the last, whose time becomes an upper bound. That one is
+  // needed if the archive loses entries and they are uploaded again.
   void DropBefore(uint64_t index);
 
-  // The mark of the batch that has this entry. Requires: a mark is at or behind `index`.
+  // The mark of the batch that contains this entry. Requires: a mark is at or after `index`.
   const Mark& Of(uint64_t index) const { return *From(index); }
-  // The marks of the batches that have these entries. Requires: the same of `last`.
+  // The marks of the batches that contain these entries. Requires: a mark is at or after `last`.
   std::vector<Mark> Between(uint64_t first, uint64_t last) const;
 
  private:

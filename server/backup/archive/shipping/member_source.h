@@ -1,6 +1,6 @@
 #pragma once
 
-// A running member as the source of a backup.
+// Implements Source (source.h) for a running member.
 //
 // Confined to the loop. Must not outlive the server.
 
@@ -23,8 +23,8 @@ namespace etcdd::archive {
 
 class MemberSource final : public Source {
  public:
-  // Before the server starts. `keep_wal` hears of the first entry whose WAL file must not be
-  // purged, so that the next start finds it.
+  // Construct it before the server starts. It calls `keep_wal` with the first index whose WAL file
+  // must not be purged, so that the entries can still be uploaded after a restart.
   MemberSource(server::LocalMember* server, WalFiles wal, std::function<void(uint64_t)> keep_wal);
   ~MemberSource() override;
 

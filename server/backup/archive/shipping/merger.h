@@ -37,7 +37,7 @@ class Merger {
   // The store outlives this object.
   Merger(objects::ObjectStore* store, const Limits& limits) : store_(*store), limits_(limits) {}
 
-  // `now` is of a monotonic clock.
+  // Merges the files that are due, and deletes those merged earlier. `now` is monotonic time.
   Outcome Round(const Timeline& timeline, absl::Duration now, uint32_t tag);
 
  private:
@@ -46,13 +46,13 @@ class Merger {
   absl::Status Merge(absl::Span<const File> files, uint32_t tag);
   absl::Status DeleteSpares(const Generation& generation, absl::Duration now);
   absl::Status DeleteParts(const File& whole, const std::vector<const File*>& parts);
-  // Notes damage of `file`; OK then, else the store's error.
+  // Excludes a corrupt or inaccessible `file` from merges. Returns other errors, except NotFound.
   absl::Status SetAside(const File& file, const absl::Status& status);
 
   objects::ObjectStore& store_;
   const Limits limits_;
   std::set<std::string> set_aside_;  // damaged, or of another history: left as they are
-  // Files that hold others' entries, and when each was first seen so: this round and the last.
+  // When each merged file was first listed beside its parts, as of this round and the previous one.
   std::map<std::string, absl::Duration> seen_;
   std::map<std::string, absl::Duration> seen_before_;
   Outcome outcome_;  // of the round under way

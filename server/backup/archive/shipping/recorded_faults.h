@@ -19,14 +19,15 @@ struct Faults {
   std::string failed_base;  // empty: the last restore test has not failed
 };
 
-// Leaves out the files that are gone, and a failed test if a later base has passed one.
+// Returns the recorded faults that still apply. It omits deleted files, and a failed restore test
+// if a later base backup has passed one.
 Faults RecordedFaults(const Catalog& catalog, const Timeline& timeline);
 
-// What a member reports of a failed test that it knows only from its record.
+// The error to report for the failed restore test in `faults`; OK if there is none.
 absl::Status RecordedTestFailure(const Faults& faults);
 
-// Writes and deletes records until they say `faults`. Blocks. Fails if a write does. A record that
-// the store refuses to delete misleads a member only until its own check.
+// Updates the archive's fault records to match `faults`. Blocks. Fails if a write fails. It ignores
+// a failed deletion, because a member trusts a record only until it has checked the file.
 absl::Status RecordFaults(objects::ObjectStore& store, const Catalog& catalog,
                           const Timeline& timeline, const Faults& faults);
 

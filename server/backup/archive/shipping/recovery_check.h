@@ -26,7 +26,7 @@ class RecoveryCheck {
                 const BackupScheduler* scheduler);
   ~RecoveryCheck() { context_.loop->Cancel(timer_); }
 
-  // is_checking() holds until a dry run has ended that began after this call.
+  // Requests a new dry run. is_checking() stays true until that run has ended.
   void CheckAgain();
   bool is_checking() const { return is_wanted_ || is_running_; }
 

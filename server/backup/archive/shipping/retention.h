@@ -1,13 +1,15 @@
 #pragma once
 
-// Which files are no longer needed: all before the newest base that is older than the retention,
-// has passed a restore test and was read whole by this process; and the timelines whose place this
-// one has taken, once their own recorded retention has passed, too.
+// Applies --backup-retention. It finds the newest base backup that is older than the retention, has
+// passed a restore test, and was read completely by this process. All files before it expire.
+// Superseded timelines expire once their own recorded retention has passed too.
 //
-// Age is counted so that a wrong clock makes files stay longer. While the member runs, a jump of
-// its clock stops deletions for one whole retention. A jump while it did not run looks like a long
-// pause between two bases, and such a pause counts only as far as the member has seen it pass.
-// The time from the archive's last entry to a takeover does not count: the two clocks may differ.
+// A wrong clock must only delay deletions. So:
+//   * If the clock jumps while the member runs, nothing expires for one retention period.
+//   * An unusually long pause between two base backups may be an earlier jump. Only the part of it
+//     during which this process ran counts towards a file's age.
+//   * The time from the archive's last entry until this member began to upload does not count,
+//     because two members' clocks may differ.
 //
 // Confined to the loop.
 
@@ -27,7 +29,7 @@ class Retention {
   Retention(const base::Clock* clock, absl::Duration retention, absl::Duration base_interval);
 
   void set_period(absl::Duration retention) { retention_ = retention; }
-  // This member begins to upload, after an entry with this time.
+  // Call when this member starts to upload. `last_entry` is the time of the last archived entry.
   void OnTakeover(absl::Time last_entry);
 
   // The oldest chain that must stay; null: all stay.

@@ -1,6 +1,7 @@
 #pragma once
 
-// What shipping needs of a member. member_source.h answers; a test can do it instead.
+// The interface through which the backup reads a member's log and state. MemberSource implements
+// it, and tests can supply a fake.
 //
 // Confined to the loop. No callback runs inside the call that got it.
 
@@ -25,15 +26,15 @@ class Source {
 
   virtual uint64_t cluster_id() const = 0;
   virtual Rules rules() const = 0;
-  // The last entry that is applied, and the store's revision behind it.
+  // The index of the last applied entry, and the MVCC revision after it.
   virtual uint64_t index() const = 0;
   virtual int64_t revision() const = 0;
   virtual int64_t compact_revision() const = 0;
   virtual uint64_t keys() const = 0;  // that exist at this revision
-  // It has caught up with its cluster since its start.
+  // Whether the member has caught up with its cluster since its start.
   virtual bool ready() const = 0;
-  // What it applies was committed a moment ago: it is ready, and is not catching up after a pause
-  // or a time without a leader.
+  // Whether the member applies entries as they commit: it is ready, and is not catching up after a
+  // pause or a time without a leader.
   virtual bool keeps_up() const = 0;
   // It leads, and has applied an entry of its own term.
   virtual bool leads() const = 0;
@@ -42,13 +43,14 @@ class Source {
   virtual int rank() const = 0;
   virtual int members() const = 0;
 
-  // `tell` runs after each batch of entries. Once only.
+  // Registers `tell` to run after each applied batch. Call this only once.
   virtual void OnApplied(std::function<void()> tell) = 0;
   // Keeps the entries from `first` on, as far as the log has them. At first all are kept.
   virtual void Hold(uint64_t first) = 0;
   virtual uint64_t held_bytes() const = 0;
-  // Entries from `first` on: at least one, none behind `last`, and about `bytes_max` at most.
-  // OutOfRange: the log has lost the first. Requires: first <= last <= index(); one at a time.
+  // Reads entries from `first` up to at most `last`: at least one, and at most about `bytes_max`.
+  // OutOfRange: the log no longer has `first`. Requires: first <= last <= index(), and no other
+  // Read is running.
   using ReadDone = absl::AnyInvocable<void(absl::StatusOr<std::vector<raft::Entry>>)>;
   virtual void Read(uint64_t first, uint64_t last, uint64_t bytes_max, ReadDone done) = 0;
   // OK once all that the cluster has committed by now is applied.
@@ -56,8 +58,8 @@ class Source {
 
   // False while the storage lags behind index(), as during a large deletion.
   virtual bool is_stored() const { return true; }
-  // Both are of the state at index(), hold its disk space, and are used on another thread.
-  // Requires: is_stored().
+  // Both capture the state at index(), for use on another thread. The results hold a database view,
+  // which keeps disk space in use. Requires: is_stored().
   virtual std::unique_ptr<backup::BackupStream> NewBackup() = 0;
   using Hasher = absl::AnyInvocable<absl::StatusOr<StateHash>()>;
   virtual Hasher NewHasher() = 0;

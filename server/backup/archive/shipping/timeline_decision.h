@@ -34,12 +34,13 @@ struct Ancestry {
   std::optional<LocalRecord> record;
   bool is_copy = false;    // the record was written in another directory
   bool is_forced = false;  // --force-new-cluster
-  // The last entry of the log at the start. A copy or a forced cluster shares the entries up to
-  // here with another cluster, so it continues only a timeline that has a later request of its own.
+  // The last log index at startup. A copied or forced member shares the entries up to here with
+  // another cluster, so it may continue only a timeline that has one of its own later requests.
   uint64_t start_index = 0;
-  // By this entry it had published itself. A member that lagged shares more entries than it had.
+  // The applied index when the member became ready. If it was lagging, it also shares entries after
+  // `start_index` with the other cluster.
   uint64_t ready_index = 0;
-  // Of a forced member: the revision at `start_index`. 0: not reached yet.
+  // With --force-new-cluster, the revision at `start_index`; 0 until that entry is applied.
   int64_t forced_revision = 0;
 };
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// Requests to one bucket: signed, checked, and repeated while the failure may pass. Thread-safe.
+// Sends signed requests to one S3 bucket, and retries temporary failures. Thread-safe.
 
 #include <atomic>
 #include <memory>
@@ -34,9 +34,9 @@ class BucketClient {
  public:
   BucketClient(S3Settings settings, const StoreOptions& options);
 
-  // `accept` gets each answer that is not an error, and may take its body. If it returns
-  // Unavailable, the request is repeated, but not for StoreOptions::retry_time. NotFound: no such
-  // key, or no such upload.
+  // Sends `request`, and passes a successful response to `accept`, which may take its body. If
+  // `accept` returns Unavailable, the request is retried, up to StoreOptions::attempts_max
+  // attempts. NotFound: no such key, or no such upload.
   absl::Status Call(const BucketRequest& request,
                     absl::FunctionRef<absl::Status(HttpAnswer&)> accept);
 
@@ -52,7 +52,7 @@ class BucketClient {
 
   const S3Settings settings_;
   const StoreOptions options_;
-  // The endpoint has answered as a store does, so it is not mistyped.
+  // Whether the endpoint has ever answered. Until then, a failure may mean a mistyped URL.
   std::atomic<bool> answered_ = false;
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem();

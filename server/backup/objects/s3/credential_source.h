@@ -1,7 +1,7 @@
 #pragma once
 
-// The credentials for the next request. Files are read anew whenever they are needed, so that they
-// can be replaced under a running member. Thread-safe.
+// Supplies the credentials for S3 requests, and renews those of a role before they expire. It
+// rereads files whenever it needs them, so they can be replaced while a member runs. Thread-safe.
 
 #include <optional>
 
@@ -18,15 +18,15 @@ namespace etcdd::objects {
 
 class CredentialSource {
  public:
-  // The three must outlive the source.
+  // `fs`, `clock` and `http` must outlive this object.
   CredentialSource(CredentialSettings settings, base::FileSystem* fs, const base::Clock* clock,
                    HttpClient* http);
 
-  // May ask the service of a role. Unavailable: that did not answer. PermissionDenied: there are no
-  // credentials.
+  // May block to fetch a role's credentials. Unavailable: their service did not answer.
+  // PermissionDenied: there are no usable credentials.
   absl::StatusOr<Credentials> Get();
 
-  // S3 has called the credentials expired. Whether Get() will ask for new ones.
+  // Call when S3 rejects the credentials as expired. Returns whether Get() will fetch new ones.
   bool Expire();
 
  private:

@@ -1,6 +1,7 @@
 #pragma once
 
-// The documents of S3 and STS, which are XML; a role's credentials as JSON; the shared file.
+// Parses the XML responses of S3 and STS, a role's credentials in JSON, and AWS's shared
+// credentials file.
 //
 // A document that is cut or is not the expected one gives Unavailable, since a server may break off
 // an answer after its status 200. No error quotes a document. Thread-safe.
@@ -44,7 +45,7 @@ absl::StatusOr<UploadPage> ParseUploadPage(std::string_view xml);
 
 absl::StatusOr<std::string> ParseUploadId(std::string_view xml);
 
-// The body of the request that joins the parts, and the check of its answer.
+// These build the body of a CompleteMultipartUpload request, and check its response.
 std::string CompletionRequest(const std::vector<std::string>& etags);
 absl::Status CheckCompletion(std::string_view xml);
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// Blocking HTTP requests through libcurl, over connections that are kept. It follows no redirect.
+// Sends blocking HTTP requests through libcurl, and reuses connections. It follows no redirect.
 //
 // libcurl is loaded by the first request and not linked: it brings some twenty libraries along,
 // which would cost every start time and memory.
@@ -33,7 +33,7 @@ struct HttpRequest {
   HttpHeaders headers;
   std::string_view body;
   bool may_use_proxy = true;
-  // Also for a server that sends a byte now and then.
+  // The limit for the whole request, even if the server keeps sending bytes.
   absl::Duration time_max = absl::Minutes(15);
 };
 

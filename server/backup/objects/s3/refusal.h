@@ -1,6 +1,6 @@
 #pragma once
 
-// What a refusal of S3 or STS means for the caller. Thread-safe.
+// Converts an error response of S3 or STS to a status. Thread-safe.
 
 #include <initializer_list>
 #include <string_view>
@@ -11,8 +11,9 @@
 
 namespace etcdd::objects {
 
-// An error with a code of object_store.h, the server's words and a remedy. `error` is empty when
-// the answer had none. A server may quote the request, so `secrets` are cut out of its words.
+// Returns a status with a code from object_store.h, the server's message and any known remedy.
+// `error` is empty if the response had none. A server may quote the request, so `secrets` are
+// redacted.
 absl::Status ExplainRefusal(const HttpAnswer& answer, const ServiceError& error,
                             std::initializer_list<std::string_view> secrets);
 

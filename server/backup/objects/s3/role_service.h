@@ -20,7 +20,7 @@ namespace etcdd::objects {
 absl::StatusOr<TemporaryCredentials> AskForRole(const RoleService& service, base::FileSystem& fs,
                                                 HttpClient& http);
 
-// The beginning of a file of keys or of a token, enough for any real one.
+// Reads a credentials or token file, up to 256 KiB.
 absl::StatusOr<std::string> ReadCredentialFile(base::FileSystem& fs, const std::string& path);
 
 }  // namespace etcdd::objects

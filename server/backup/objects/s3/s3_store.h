@@ -1,6 +1,6 @@
 #pragma once
 
-// Objects below a prefix in a bucket of S3, or of a server with its API.
+// An object store under a prefix of a bucket (s3:// URLs), on S3 or a compatible server.
 //
 // Cancel() cannot end a call that hangs in the system's resolver; detached_store.h adds that.
 

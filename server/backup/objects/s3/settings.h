@@ -1,7 +1,7 @@
 #pragma once
 
-// Where a bucket is and who asks, from the URL and from the variables of AWS's own tools.
-// Thread-safe.
+// Determines a bucket's endpoint, region and source of credentials, from the URL and the standard
+// AWS environment variables. Thread-safe.
 
 #include <functional>
 #include <string>
@@ -15,17 +15,17 @@ namespace etcdd::objects {
 // The value of a variable; empty when it is not set.
 using Environment = std::function<std::string(const char* name)>;
 
-// Who gives the temporary credentials of a role.
+// The service that issues a role's temporary credentials.
 struct RoleService {
   enum class Kind { kWebIdentity, kContainer, kInstance };
 
   Kind kind = Kind::kWebIdentity;
   Endpoint endpoint;
   std::string token_file;
-  // Of a container. The token counts where there is no file.
+  // For kContainer: the request's path, and the token to send if `token_file` is empty.
   std::string target;
   std::string token;
-  // Of a web identity.
+  // For kWebIdentity.
   std::string role;
   std::string session_name;
 };
@@ -37,7 +37,7 @@ struct CredentialSettings {
   std::string shared_file;  // empty with a web identity
   std::string profile;
 
-  // The error says why no service is asked. It counts only if the shared file has no keys.
+  // An error says why no service can be used. It is reported only if the shared file has no keys.
   absl::StatusOr<RoleService> service;
 };
 

@@ -1,7 +1,7 @@
 #pragma once
 
-// An object on its way from or to a bucket, in pieces that are each one request. So a failure
-// repeats one piece, and no connection waits for a slow caller.
+// Downloads and uploads S3 objects, with one request for each piece. So a failure repeats only one
+// piece, and no connection waits for a slow caller.
 
 #include <cstdint>
 #include <memory>
@@ -17,7 +17,8 @@ inline constexpr uint64_t kRangeBytes = uint64_t{4} << 20;
 
 // `client` must outlive these. `key` begins with the prefix.
 
-// Reads ranges, the first one at once. Unavailable when the object is replaced meanwhile.
+// Returns a reader that downloads by range requests. It fetches the first range before it returns.
+// A read gives Unavailable if the object was replaced meanwhile.
 absl::StatusOr<std::unique_ptr<ObjectReader>> NewDownload(BucketClient* client, std::string key,
                                                           uint64_t first_range_bytes);
 

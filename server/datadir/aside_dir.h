@@ -1,6 +1,7 @@
 #pragma once
 
-// Where a member keeps data that it has set aside (docs/volumes.md).
+// Chooses where a member keeps files that it moves out of the way instead of deleting them, such as
+// member.removed (docs/volumes.md).
 //
 // Blocks.
 
@@ -13,8 +14,9 @@
 
 namespace etcdd::server {
 
-// The path of the directory `name`, which begins with "member.". A new one belongs on the backend's
-// volume, because the volumes above may be small, read-only or gone after a restart.
+// Returns the path of the directory `name`, which begins with "member.", and creates nothing. If
+// the directory does not exist yet, the path is on the database's volume, because the volumes above
+// that may be small, read-only or gone after a restart.
 inline std::string AsideDir(base::FileSystem& fs, const DataDir& dir, const std::string& name) {
   const auto parents = {BackendHome(fs, dir.SnapDir()), dir.SnapDir(), dir.MemberDir(), dir.root()};
   for (const std::string& parent : parents) {

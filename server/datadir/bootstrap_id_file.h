@@ -1,8 +1,9 @@
 #pragma once
 
-// The file member/snap/etcdd.bootstrap, which holds what this member knows of its cluster's
-// bootstrap id. It is not replicated state: no snapshot and no backup carries the id to another
-// cluster, and older releases ignore the file.
+// Reads and writes member/snap/etcdd.bootstrap, which holds the cluster's bootstrap id as far as
+// this member knows it. That id tells apart clusters with the same cluster id, such as a cluster
+// and its restored copy. It is not replicated state: no snapshot and no backup carries it to
+// another cluster, and older releases ignore the file.
 //
 // Blocks. Thread-safe for different directories.
 
@@ -27,15 +28,16 @@ inline constexpr uint64_t kFoundingTerm = 1;
 
 std::string BootstrapIdPath(const DataDir& dir);
 
-// What the file says of the id; State::kUntold if it cannot be read.
+// Returns the id in the file, or one with State::kUntold if the file is missing or unreadable.
 membership::BootstrapId StoredBootstrapId(base::FileSystem& fs, const DataDir& dir);
 
-// Data without the file is that of an older release. This records that the file was lost instead,
-// if the database was lost with it. Call it before a new database is made.
+// Records the id as lost if there is a WAL, but neither this file nor a database. Otherwise the
+// next start would take the missing file as a sign of an older release. Call it before creating a
+// new database.
 absl::Status NoteLostBootstrapId(base::FileSystem& fs, const DataDir& dir);
 
-// Sets what the member tells its peers while no server runs: these ids, and what the file says of
-// the bootstrap id. Requires: Host::Listen.
+// Sets the identity that the member shows to its peers while no server runs: the given ids, and the
+// bootstrap id from the file. Requires: Host::Listen was called.
 absl::Status IdentifyFromFile(Host& host, const DataDir& dir, uint64_t cluster_id,
                               uint64_t member_id);
 
@@ -48,8 +50,9 @@ absl::Status WriteIdentity(base::FileSystem& fs, const DataDir& dir,
 absl::Status SaveToldBootstrapId(base::FileSystem& fs, const DataDir& dir, uint64_t cluster_id,
                                  uint64_t member_id, const membership::BootstrapId& id);
 
-// The id with which the server starts; it is durable. A founded or restored member gets a
-// candidate, and a `forced` one a new id. A corrupt file counts as missing.
+// Returns the bootstrap id with which the server starts, and first saves any change durably. A
+// member of a newly founded or restored cluster gets a random candidate for the id. With `forced`
+// (a failover), the member gets a new id. A corrupt file counts as missing.
 absl::StatusOr<membership::BootstrapId> OpenBootstrapId(base::FileSystem& fs, const DataDir& dir,
                                                         const Bootstrapped& member,
                                                         const mvcc::View& backend, bool forced,

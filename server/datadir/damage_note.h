@@ -1,7 +1,8 @@
 #pragma once
 
-// The note about damaged files that lies beside them until the member is whole again. It tells the
-// next start what to check again, and how far a member has come that joins its cluster anew.
+// Reads and writes the damage note, member/etcdd.damaged, which lets a repair continue after a
+// restart. It tells the next start which corruption to check again, and how far the member has come
+// in rejoining its cluster. The file is removed when the repair is complete.
 //
 // Thread-safe: no state.
 
@@ -25,22 +26,23 @@ struct KnownMembers {
   uint64_t index = 0;
 };
 
+// Why a member needs a repair, and the progress of that repair.
 struct Damage {
   DamagedPart part = DamagedPart::kStorage;
   std::string found;  // the error's text
   // Peer URLs of each other member, as far as known.
   std::vector<std::vector<std::string>> others;
-  // These three are not part of the note.
-  KnownMembers stored;               // in the storage, if it could be read
+  // The next three fields are not saved in the file.
+  KnownMembers stored;               // from the database, if it could be read
   bool found_while_running = false;  // a start might not find it again
   bool removed = false;              // the files are intact, but their member was removed
 
   // Whose files are damaged; 0: not known.
   uint64_t member_id = 0;
   uint64_t cluster_id = 0;
-  uint64_t applied_index = 0;  // of the storage beside a damaged log; 0: not known
+  uint64_t applied_index = 0;  // of the database, if the WAL is corrupt; 0: not known
 
-  // A member with a damaged log joins its cluster anew; how far that is.
+  // The progress of a member that must rejoin its cluster under a new id.
   std::optional<bool> stays_learner;  // it had no vote before the damage
   uint64_t new_id = 0;                // 0: the others have not given it one
   bool cleared = false;               // nothing of the former member's files is left
@@ -48,8 +50,8 @@ struct Damage {
 };
 
 std::string DamageNotePath(const DataDir& dir);
-// nullopt: there is none. One that cannot be read is taken for a note about the log. Errors are
-// the disk's.
+// Returns nullopt if there is no note. A note that cannot be parsed counts as one about a corrupt
+// WAL. Fails only if reading the file fails.
 absl::StatusOr<std::optional<Damage>> ReadDamageNote(base::FileSystem& fs, const DataDir& dir);
 // Durable when it returns.
 absl::Status WriteDamageNote(base::FileSystem& fs, const DataDir& dir, const Damage& damage);

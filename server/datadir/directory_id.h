@@ -1,8 +1,9 @@
 #pragma once
 
-// The file member/etcdd.id: the random member id that a directory has chosen for its next log. The
-// file is durable before a peer hears of the id, and goes before that log is used. So no id starts
-// two logs, and a lost disk never comes back under its former id.
+// Reads and writes member/etcdd.id: the random member id under which a member without a usable WAL
+// will join or found a cluster. The file is durable before a peer hears of the id, and is removed
+// before raft uses the new WAL. So no id is used for two WALs, and a member that has lost its disk
+// never comes back under its former id.
 //
 // Blocks. Requires: this process has locked the directory.
 
@@ -25,7 +26,7 @@ inline std::string DirectoryIdPath(const DataDir& dir) {
   return base::JoinPath(dir.MemberDir(), kDirectoryIdName);
 }
 
-// 0: the file is missing or corrupt, or was made for another --name.
+// Returns the stored id, or 0 if the file is missing, corrupt, or was made for another --name.
 inline uint64_t ReadDirectoryId(base::FileSystem& fs, const Config& config) {
   const auto file = base::ReadFile(fs, DirectoryIdPath(DataDir(config.data_dir)));
   const std::string text = base::WithoutChecksum(file.value_or("")).value_or("");
@@ -33,7 +34,8 @@ inline uint64_t ReadDirectoryId(base::FileSystem& fs, const Config& config) {
   return text == absl::StrCat(absl::Hex(id), " ", config.name) ? id : 0;
 }
 
-// Chooses another id if there is none, or it is `spent`.
+// Returns the stored id. If there is none, or it equals `spent` (an id that must not be used
+// again), this saves a new random id durably and returns that.
 inline absl::StatusOr<uint64_t> OpenDirectoryId(base::FileSystem& fs, const Config& config,
                                                 base::Random& random, uint64_t spent) {
   uint64_t id = ReadDirectoryId(fs, config);

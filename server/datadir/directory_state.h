@@ -1,9 +1,9 @@
 #pragma once
 
-// What a data directory holds, as one value. DecideStart (start_decision.h) says what it leads to,
-// one step in each call.
+// Inspects a data directory before a member starts, and describes it in one value. From that value,
+// DecideStart (server/lifecycle/start_decision.h) chooses the next step of the start.
 //
-// The legal combinations, which a crash can leave:
+// These combinations are legal. Normal operation or a crash can leave each of them:
 //
 //   Layout        Log       Note                      the member
 //   kEmpty        -         -                         has never started
@@ -58,9 +58,10 @@ struct DirectoryState {
     kEmpty,    // only with `auto`: a WAL without entries, and no etcdd.owner
     kPresent,  // any other WAL; it may be corrupt
   };
+  // What the damage note (damage_note.h) means for this start.
   enum class Note : uint8_t {
     kNone,
-    kOfOtherMember,  // an operator has put other files beside it
+    kOfOtherMember,  // it names another member or cluster than the files do
     kUnconfirmed,    // it names corruption that this start has not found yet
     kLogFails,       // it names the WAL, and reading that fails again
     kDeleting,       // the member has a new id; its files may be half deleted
@@ -72,38 +73,39 @@ struct DirectoryState {
   // Why no member runs on this layout, or why the WAL fails. With the remedy.
   absl::Status problem;
   std::vector<std::string> unknown_names;
-  bool had_wal = false;  // by wal/ or wal-end
+  bool had_wal = false;  // a WAL or the file wal-end exists
   bool has_note = false;
 
   // The rest is read only under the lock: another process could change it.
   bool is_locked = false;
   Log log = Log::kNone;
   Note note = Note::kNone;
-  bool has_no_force_mark = false;
-  Damage noted;  // the note's content
+  bool has_no_force_mark = false;  // --force-new-cluster is left over from an earlier start
+  Damage noted;                    // the note's content
   std::optional<Owner> owner;
   membership::BootstrapId history;
   // A failover that has taken effect, and whose member has not served yet.
   std::optional<FailoverRecord> failover;
-  // The record of a failover that never took effect, or that an older release has run past.
+  // There is a failover record that does not count: the failover never took effect, or an older
+  // release has ignored the record and served.
   bool has_stale_failover = false;
   bool has_archive = false;  // the files have a timeline in an archive
   // The path of a second member directory in or above the data directory; empty: there is none.
   // It keeps StartAction::kJoinOrFound from founding a cluster.
   std::string other_data;
-  // The members by the WAL. That takes a whole pass, so it is read only with `auto`, for a member
-  // that may be alone. It has no voters if they are not known.
+  // The members according to the WAL. Finding them takes a pass over the whole WAL, so this is set
+  // only with `auto`, for a member that may be alone. `voters` is empty if they are not known.
   LogFacts members;
 
   bool HasOneVoter() const { return members.voters.size() == 1; }
 };
 
 std::string NoForceMarkPath(const Config& config);
-// DirectoryState::other_data as it is at this moment.
+// Looks again for a second member directory, and returns the value for DirectoryState::other_data.
 std::string FindOtherData(base::FileSystem& fs, const DataDir& dir, const DirectoryState& state);
 
-// Changes nothing. An error: the files cannot be read, a volume hides them, or they break
-// invariant 1.
+// Inspects the directory, and changes nothing. `is_locked` says that the caller holds its lock.
+// Fails if the files cannot be read, a volume hides them, or they break invariant 1.
 absl::StatusOr<DirectoryState> ReadDirectory(base::FileSystem& fs, const Config& config,
                                              bool is_locked);
 

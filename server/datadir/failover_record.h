@@ -1,6 +1,7 @@
 #pragma once
 
-// The file member/snap/etcdd.failover, which makes a failover one durable step.
+// Reads and writes member/snap/etcdd.failover, which records the progress of a failover. With it, a
+// failover that a crash interrupts is either completed by the next start, or has no effect.
 //
 // The record is written first, and has no effect yet. Then one atomic append to the WAL removes all
 // other members. From then on the record counts: no server starts until all that it asks for is
@@ -23,12 +24,12 @@
 namespace etcdd::server {
 
 struct FailoverRecord {
-  // The numbers are stored.
+  // These numbers are written to the file, so they must not change.
   enum class Stage : uint8_t {
-    kPrepared = 0,  // the bump and the new bootstrap id may be missing
+    kPrepared = 0,  // the revision bump and the new bootstrap id may be missing
     kWritten = 1,   // the files are complete, and no server has run on them
     kGivenUp = 2,   // another cluster was there first, so these files must not serve
-    kClaimed = 3,   // the failover is over
+    kClaimed = 3,   // the failover is complete, and the member may serve
   };
 
   Stage stage = Stage::kPrepared;
@@ -48,7 +49,7 @@ struct FailoverRecord {
   int64_t last_revision = 0;      // before the bump; 0: the WAL is not applied yet
   int64_t archived_revision = 0;  // the archive's newest; 0: not known
 
-  // Whether `log` has the append, and the member has held no election since.
+  // Whether `log` shows that the other members were removed, and no election was held since.
   bool IsInEffect(const LogFacts& log) const;
   bool operator==(const FailoverRecord&) const = default;
 };

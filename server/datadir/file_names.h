@@ -13,7 +13,7 @@ namespace etcdd::server {
 
 // --- In DATA-DIR/member ---
 
-// The files are etcdd's, in this format. It is written before any other file.
+// Marks the directory as etcdd's, and names its format. It is written before any other file.
 inline constexpr char kVersionFileName[] = "etcdd.version";
 // Locked while a process uses the directory.
 inline constexpr char kLockFileName[] = "etcdd.lock";
@@ -30,17 +30,18 @@ inline constexpr char kEtcdLogEndName[] = "etcd-log-end";
 
 // The database. A later one has a suffix (server/config/backend_dir.h).
 inline constexpr char kDatabaseName[] = "etcdd.db";
-// There was a WAL, and it was synced up to here.
+// Records how far the WAL was synced, so that a start notices a truncated or missing WAL.
 inline constexpr char kWalEndName[] = "wal-end";
 // The files are incomplete: a founding or a restore is under way.
 inline constexpr char kUnfinishedMarkName[] = "member.unfinished";
-// No repair may replace the files, from a restore until the member has served.
+// Marks restored files until the member has served from them. No repair may replace such files.
 inline constexpr char kRestoredMarkName[] = "etcdd.restored";
-// Which member has served from these files, and where they lay.
+// Which member has served from these files, and at which paths (owner.h).
 inline constexpr char kOwnerFileName[] = "etcdd.owner";
-// Which history of the cluster the files belong to.
+// The cluster's bootstrap id (bootstrap_id_file.h).
 inline constexpr char kBootstrapIdName[] = "etcdd.bootstrap";
-// --force-new-cluster has been used up, until a start without it.
+// Marks that a start has already seen --force-new-cluster, so that later starts with `auto` ignore
+// the flag. A start without the flag removes the mark.
 inline constexpr char kNoForceMarkName[] = "etcdd.no-force";
 // The last failover of this member, and how far it has come.
 inline constexpr char kFailoverRecordName[] = "etcdd.failover";
@@ -51,7 +52,7 @@ inline constexpr char kTimelineFileName[] = "etcdd.timeline";
 
 // etcd's files after an in-place migration.
 inline constexpr char kKeptMemberName[] = "member.etcd";
-// The same while they are gathered.
+// The temporary name of member.etcd while files are moved into it.
 inline constexpr char kKeptDraftName[] = "member.etcd.tmp";
 // The converted files of an in-place migration that an earlier release did not finish.
 inline constexpr char kConvertedMemberName[] = "member.etcdd";
@@ -61,9 +62,9 @@ inline constexpr char kRemovedMemberName[] = "member.removed";
 inline constexpr char kUnusedMemberPrefix[] = "member.unused.";
 // With a number: the files that a restore has replaced.
 inline constexpr char kReplacedMemberPrefix[] = "member.replaced.";
-// The same while they are moved.
+// The temporary name of member.replaced.N while files are moved into it.
 inline constexpr char kReplacedDraftName[] = "member.replacing";
-// The files that are about to replace them.
+// The restored files, until they replace the member's (replace_member.h).
 inline constexpr char kNewMemberName[] = "member.new";
 // A data directory that etcddutl is filling.
 inline constexpr char kDraftName[] = "draft";

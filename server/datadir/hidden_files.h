@@ -1,8 +1,11 @@
 #pragma once
 
-// Earlier releases renamed `member` in an in-place migration. A volume at member/wal or member/snap
-// went along to member.etcd, and the member wrote to the disk below. Once the volume is mounted at
-// its usual place again, etcd's old files hide the member's (docs/volumes.md).
+// Checks at a start that no volume is mounted over the member's files.
+//
+// Earlier releases renamed `member` to member.etcd in an in-place migration. A volume mounted at
+// member/wal or member/snap moved with it, and the member wrote to the parent disk instead. Once
+// the volume is mounted at its usual place again, etcd's old files hide the member's
+// (docs/volumes.md).
 //
 // Blocks.
 

@@ -17,16 +17,18 @@ namespace etcdd::server {
 
 struct LostDisk {
   enum class Kind : uint8_t {
-    kWal,
-    kData,
-    // A disk was mounted after the member had healed without it. It has the former id's files.
+    kWal,   // the WAL is missing
+    kData,  // the WAL is there, but the data directory is missing
+    // A missing disk is back after the member has rejoined without it. It holds the files of the
+    // member's former id.
     kReturned,
   };
   Kind kind = Kind::kWal;
-  Owner owner;  // with kReturned, the later id
+  Owner owner;  // of the remaining files; with kReturned, the newer of the two ids
 };
 
-// nullopt: both halves are there, or nothing readable says whose the remaining half is.
+// Returns nullopt if both disks have their files, or no readable file says which member the
+// remaining files belong to.
 std::optional<LostDisk> FindLostDisk(base::FileSystem& fs, const DataDir& dir);
 
 }  // namespace etcdd::server

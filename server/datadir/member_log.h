@@ -1,7 +1,7 @@
 #pragma once
 
-// What a damaged member still knows from its log, and how the log goes on behind a state that
-// another member sent.
+// Works on a member's WAL without a server, for starts, repairs and failovers. It reads the members
+// and the indexes from the WAL, checks the WAL for corruption, and records a snapshot in it.
 //
 // Blocks; no member runs on the directory.
 
@@ -27,16 +27,16 @@ using PeerUrls = std::vector<std::vector<std::string>>;  // of each member
 struct LogFacts {
   uint64_t member_id = 0;
   uint64_t cluster_id = 0;
-  // The state that the log goes on from; 0: it begins with the first entry, and holds everything.
+  // The index of the newest snapshot in the WAL; 0: there is none, and the WAL has all entries.
   uint64_t begin_index = 0;
   uint64_t last_index = 0;
   uint64_t last_term = 0;  // of that entry
-  uint64_t raft_term = 0;  // the member's
+  uint64_t raft_term = 0;  // the member's current term
   // False: the log begins with the first entry, and no client has stored anything.
   bool has_writes = true;
-  // Of the other members.
+  // The peer URLs of the other members.
   PeerUrls others;
-  // With those whose addition or promotion may not be committed.
+  // Includes members whose addition or promotion may not be committed.
   std::set<uint64_t> voters;
   std::set<uint64_t> removed_ids;
   std::vector<std::string> own_urls;
@@ -47,23 +47,27 @@ struct LogFacts {
   }
 };
 
-// Reads the whole log. An error for which PartDamagedBy says kLog when it is damaged.
+// Reads the WAL from its newest snapshot to its end. If the WAL is corrupt, returns an error for
+// which PartDamagedBy gives kLog.
 absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const DataDir& dir);
 
-// Reads every segment, also those that a start leaves out. OK: the log is whole, and has all
-// entries that `damage` shows this member to have had. Otherwise as ReadLogFacts.
+// Checks whether a WAL that was reported as corrupt really is. Reads every segment, also those that
+// a start skips. Returns OK if the WAL is intact and has all entries that the member has applied or
+// acknowledged according to `damage`. Errors are those of ReadLogFacts.
 absl::Status CheckLogAgain(base::FileSystem& fs, const DataDir& dir, const Damage& damage);
 
-// The other members, as far as damaged files tell: `stored` or the members of the newest whole
-// .snap file, and the later changes in the readable parts of the log. `own_urls` identify this
-// member if its id is lost. nullopt: no member is known at all.
+// Returns the peer URLs of the other members, as far as corrupt files still show them. It starts
+// from `stored` or the newest intact .snap file, whichever is newer, and applies the membership
+// changes in the readable parts of the WAL. `own_urls` identify this member if its id is lost.
+// Returns nullopt if no member is known at all.
 std::optional<PeerUrls> MembersInDamagedFiles(base::FileSystem& fs, const DataDir& dir,
                                               const std::vector<std::string>& own_urls,
                                               const KnownMembers& stored);
 
-// Records that the state as of `snapshot`, which is committed, is on the disk: from the next start
-// on the log counts behind it. What the log has beyond stays, unless it contradicts the snapshot;
-// term and vote stay. The same as raft does with a snapshot of its leader's.
+// Records `snapshot` durably in a .snap file and in the WAL, so that the next start replays only
+// the entries after it. The snapshot must be committed, and its database must be on disk. As with a
+// snapshot from a raft leader, later entries stay unless they contradict it. Term and vote stay
+// unless the snapshot has a later term.
 //
 // Requires: snapshot.index is not below LogFacts::begin_index.
 absl::Status ContinueLogBehind(base::FileSystem& fs, const base::Clock& clock, const DataDir& dir,

@@ -1,8 +1,8 @@
 #pragma once
 
-// Whose the files of a data directory are. Each segment of the log names its member and cluster. So
-// does the file member/snap/etcdd.owner, which lies beside the storage and also says where the
-// member last served. Together they show a log of another member, and a copy of the directory.
+// Finds out which member and cluster the files of a data directory belong to. Each WAL segment
+// names both. So does member/snap/etcdd.owner, which also records the paths from which the member
+// last served. Starts and repairs use this to detect another member's WAL, or a copied directory.
 //
 // Blocks.
 
@@ -19,32 +19,33 @@
 
 namespace etcdd::server {
 
-// Where a member's files lie. The paths are real ones: no spelling changes them.
+// Where a member's files are. The paths are canonical, so they can be compared as strings.
 struct FileLocation {
   std::string data_dir;
   std::string wal_dir;          // empty: at its usual place in the data directory
-  bool wal_has_device = false;  // another one than the storage has
+  bool wal_has_device = false;  // the WAL is on another device than member/snap
 };
 
 struct Owner {
   uint64_t member_id = 0;
   uint64_t cluster_id = 0;
-  // These two are empty without the file.
+  // The next two fields come from etcdd.owner, and are empty without that file.
   FileLocation place;
   std::vector<std::string> peer_urls;  // as its cluster lists them; none if it was alone
 };
 
 FileLocation LocateFiles(Host& host, const DataDir& dir);
-// FailedPrecondition if the log is not where `owner` last had it. An old log of the same member may
-// lie here, and looks like one that has lost its end.
+// Returns FailedPrecondition if the WAL is not where `owner` last had it. It may then be an
+// outdated WAL of the same member, which a repair would mistake for a truncated one.
 absl::Status CheckLogPlace(Host& host, const DataDir& dir, const Owner& owner);
 
 std::string OwnerPath(const DataDir& dir);
-// Does nothing if the file says so already.
+// Writes etcdd.owner durably, unless it has this content already.
 absl::Status RecordOwner(base::FileSystem& fs, const DataDir& dir, const Owner& owner);
-// nullopt: nothing readable says it. FailedPrecondition: the files are of different members.
+// Returns the owner according to etcdd.owner and the WAL, or nullopt if no readable file names one.
+// Returns FailedPrecondition if the files belong to different members.
 absl::StatusOr<std::optional<Owner>> FindOwner(base::FileSystem& fs, const DataDir& dir);
-// The same by the file alone, and by the WAL alone.
+// Like FindOwner, but the first reads only etcdd.owner, and the second only the WAL.
 absl::StatusOr<std::optional<Owner>> FindStorageOwner(base::FileSystem& fs, const DataDir& dir);
 absl::StatusOr<std::optional<Owner>> FindLogOwner(base::FileSystem& fs, const DataDir& dir);
 

@@ -1,9 +1,11 @@
 #pragma once
 
-// Puts a new member in the place of a stopped one, whose files are set aside (docs/volumes.md).
+// Replaces the files of a stopped member with new ones, such as those of a restore. The old files
+// move to member.replaced.N (docs/volumes.md).
 //
-// The new member is complete before an old file moves. While files move, the mark of
-// UnfinishedMarkPath lets no member start. After a crash or an error, call ReplaceMember again.
+// The new files are complete before an old file moves. While files move, the file at
+// UnfinishedMarkPath keeps any member from starting. After a crash or an error, call ReplaceMember
+// again.
 //
 // Blocks.
 
@@ -16,8 +18,9 @@
 
 namespace etcdd::server {
 
-// `make` makes a durable member in the new data directory that it is given. Returns where the old
-// files are; empty if there were none. FailedPrecondition: a member runs on `target`.
+// Calls `make` to fill a temporary data directory durably, and moves the result into `target`.
+// Returns the path of the old files, or "" if there were none. Returns FailedPrecondition if a
+// member runs on `target`.
 absl::StatusOr<std::string> ReplaceMember(base::FileSystem& fs, const DataDir& target,
                                           absl::FunctionRef<absl::Status(const DataDir&)> make);
 

@@ -1,6 +1,8 @@
 #pragma once
 
-// Sets aside a cluster of one that never took a write, such as that of a package's first start.
+// Moves away the files of a single-member cluster that no client has written to, such as the one
+// that a package's first start creates. A start with `auto` does this when --initial-cluster lists
+// other members, so that the member can form a cluster with them.
 //
 // Blocks. Requires: this process has locked the directory, and has not opened the database.
 

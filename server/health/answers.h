@@ -1,7 +1,8 @@
 #pragma once
 
-// The three questions of `etcddutl doctor` and the console. How many members may fail? Would a
-// member that loses its disk come back? If all are lost, from when to when can we restore?
+// Answers the three questions that `etcddutl doctor` and the console show. How many members may
+// fail? Would a member that loses its disk come back? If all disks are lost, which period can be
+// restored from the backup?
 //
 // Pure functions.
 
@@ -12,12 +13,14 @@
 
 namespace etcdd::server {
 
-// A yes needs something that a member has read or tried; the lack of a condition is not enough.
-// Every user gets the evidence, so it quotes no detail of a condition.
+// Returns each answer with its evidence. An answer is yes only if a member has checked it; the
+// absence of a condition is not enough. The evidence is shown to every user, so it never quotes a
+// condition's detail, which only root may see.
 v1::Answers AnswersOf(const v1::OverviewResponse& overview);
 
-// Whether the member has a backup, and has passed no dry run on the timeline that the answer is
-// about. Each member is restored with its own URL and key file, so the others cannot vouch for it.
+// Whether `member` has a backup configured, but has passed no dry run of a restore on the timeline
+// that the restore answer describes. Each member is restored with its own URL and key file, so the
+// dry runs of other members prove nothing for it.
 bool LacksDryRun(const v1::OverviewResponse& overview, const v1::MemberOverview& member);
 
 // RFC 3339; empty for 0.

@@ -139,9 +139,9 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"settings_differ", kWarning, "Members run with different settings.",
        "Give all members the same, and restart them one at a time."},
       {"standby_votes", kWarning, "The member has --standby, but it is a voter.",
-       "After a failover or a promotion, remove the flag. To make it a standby, wait until three "
-       "other voters are ready, then start it with the flag and an empty data directory "
-       "(docs/sites.md)."},
+       "After a failover or a promotion, remove the flag, unless you will fail back. To make it a "
+       "standby, wait until three other voters are ready, then start it with the flag and an empty "
+       "data directory (docs/sites.md)."},
       {"cannot_rejoin", kWarning, "The member would not come back after the loss of its disk.",
        "Correct the flags that the detail names, and restart those members one at a time "
        "(docs/auto-membership.md)."},

@@ -21,7 +21,7 @@ struct ConditionText {
   std::string_view remedy;
 };
 
-// In the order of the kinds.
+// Returns the texts, indexed by base::ConditionKind.
 absl::Span<const ConditionText> ConditionTexts();
 
 }  // namespace etcdd::server

@@ -1,7 +1,8 @@
 #pragma once
 
-// From what the members say of themselves to the one list of the cluster's conditions, which the
-// console, the metrics and `etcddutl doctor` show.
+// Combines the status reports (vitals) of all members into one list of the cluster's conditions. A
+// condition is a problem with a severity, a cause and a remedy. The console, the metrics and
+// `etcddutl doctor` show the list.
 //
 // Pure functions.
 
@@ -19,19 +20,20 @@ using ConditionList = google::protobuf::RepeatedPtrField<v1::Condition>;
 // The setting in which members with `auto` must agree to add each other.
 inline constexpr char kJoinKeySetting[] =
     "the fingerprint of --initial-cluster-token and --join-secret-file";
-// The one in which all must agree for a restore, which derives the ids from it.
+// The setting in which all members must agree for a restore, which derives their ids from it.
 inline constexpr char kTokenSetting[] = "the fingerprint of --initial-cluster-token";
-// Why nothing is promised that rests on those files.
+// The reason given for an unknown answer while the files that the settings name are not read.
 inline constexpr char kSettingsNotRead[] = "it has not finished reading the files of its settings";
 
-// A list has one condition for each kind and member. A second one adds its detail to the first.
+// Both add a condition to `list`. If the list has one of that kind for that member already, they
+// only append the detail to it.
 void AddCondition(base::ConditionKind kind, uint64_t member_id, std::string_view detail,
                   ConditionList* list);
 void MergeCondition(const v1::Condition& added, ConditionList* list);
 
 v1::Rejoin RejoinAnswer(v1::Rejoin::Answer answer, std::string_view reason);
 
-// Text from outside as a string of protobuf, which must be UTF-8. Long text is cut.
+// Makes any text fit for a protobuf string: truncates it if long, and escapes it if not UTF-8.
 std::string AsDetail(std::string_view text);
 
 // Fills in the conditions, `failures_tolerated`, each member's `rejoin` and the summary from the

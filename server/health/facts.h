@@ -1,8 +1,8 @@
 #pragma once
 
-// What a member knows about all members after it has asked them for their vitals. Leadership
-// transfers, promotion, admission control and the backup decide by these facts. The report for
-// people is made from them too (diagnosis.h), so its wording can change without effect on them.
+// Typed facts about the health of all members, taken from their status reports (vitals). Leadership
+// transfers, promotion, admission control and the backup decide by these facts. They never read the
+// report for operators (diagnosis.h), so its wording can change without affecting them.
 //
 // Plain values and pure functions.
 
@@ -17,7 +17,7 @@
 
 namespace etcdd::server {
 
-// A fact that the member has not told keeps its default.
+// A field keeps its default if the member has not reported it.
 struct MemberFacts {
   uint64_t id = 0;
   bool is_learner = false;
@@ -53,7 +53,8 @@ struct ClusterFacts {
   std::vector<MemberFacts> members;
 };
 
-// Sets the fields of `vitals` for those of the member's own faults on which members act.
+// Sets the flags in `vitals` for those conditions in `found` that members act on: a slow or full
+// disk, full key memory, and an expired certificate.
 void AddFaults(const base::Conditions& found, v1::Vitals* vitals);
 
 // Reads the members and the alarms of `replies`, and none of its conditions. A member that has not

@@ -20,13 +20,14 @@ struct DamageReport {
             const membership::Cluster* running);
 
   std::optional<Damage> found;
-  // The note of an earlier run, whose corruption this start has not found yet.
+  // The damage note that an earlier run has left, if this start has not found its corruption yet.
   std::optional<Damage> doubted_note;
   // The note of the repair that has made this member a learner, until it has its vote again.
   std::optional<Damage> rejoin_note;
 };
 
-// The members in the database. None if it is null or cannot be read.
+// Returns the members that the database lists. The result is empty if `backend` is null or cannot
+// be read, or if the list may still be incomplete.
 KnownMembers StoredMembers(const mvcc::Backend* backend);
 
 }  // namespace etcdd::server

@@ -1,7 +1,9 @@
 #pragma once
 
-// Watches for what an earlier set-up has left, while a member runs: a second data directory, a
-// cluster of one beside the real cluster, and the former voters after a failover.
+// Guards a running member against what an earlier installation or cluster has left:
+// - It reports a second data directory in or above the member's own.
+// - It notices if the member is the only voter while its peers run in another cluster.
+// - After a standby's failover, it keeps the former voters from founding a new cluster.
 //
 // Confined to the loop.
 
@@ -20,7 +22,7 @@ class LocalMember;
 
 class LeftoverWatch {
  public:
-  // What is borrowed outlives this object. `directory` is what the start has found.
+  // The pointers must outlive this object. `directory` is the state that the start has read.
   LeftoverWatch(const Config* config, const RunParts* parts, LocalMember* server,
                 DirectoryState directory)
       : config_(*config), parts_(*parts), server_(server), directory_(std::move(directory)) {}
@@ -32,12 +34,13 @@ class LeftoverWatch {
  private:
   // Repeats itself until the second data directory is gone.
   void WatchOtherData();
-  // Asks the listed peers while this member is the only voter. Ends the run if its data is left
-  // over.
+  // Polls the peers of --initial-cluster while this member is the only voter. With `auto`, it ends
+  // the run if CheckNotLeftOver (start_decision.h) fails.
   void WatchPeers();
   void OnSurvey(Survey peers);
-  // The former voters may not list the standby. If they return empty, only these calls tell them
-  // not to found a cluster.
+  // Keeps contacting the peers of --initial-cluster that are no longer members. Their own lists may
+  // lack this standby. If they return with empty disks, only these requests tell them not to found
+  // a cluster.
   void DialFormerVoters();
 
   const Config& config_;

@@ -1,7 +1,8 @@
 #pragma once
 
-// One run of a member, from its data directory to the end of its server. It joins four jobs:
-// member_start.h, promotion.h, leftover_watch.h and damage_report.h.
+// Runs a member once: opens its data directory, starts its server, and stops it. A process may make
+// several such runs (restart_loop.h). The work is done by member_start.h, promotion.h,
+// leftover_watch.h and damage_report.h.
 //
 //   MemberRun run(&config, parts);
 //   if (run.Open().ok()) run.Start(on_ready);   // ... until on_fatal, on_removed or a stop
@@ -35,12 +36,13 @@ class MemberRun {
   // The start changes `config`, so each run needs its own copy.
   MemberRun(Config* config, RunParts parts);
 
-  // Blocks until there is a server, which has not started. Cancelled: the process is to stop.
-  // If IsRestart holds for this error or that of on_fatal, another run is to follow.
+  // Opens the files and creates the server, but does not start it. Blocks, and may wait for peers.
+  // Returns Cancelled if the process is asked to stop. If IsRestart holds for this error or for the
+  // one passed to on_fatal, the caller should begin another run.
   absl::Status Open();
-  // Starts the server. A learner asks for its vote after a repair, and with `auto`.
+  // Starts the server. After a repair or with `auto`, a learner then asks to be promoted.
   void Start(absl::AnyInvocable<void()> on_ready);
-  // Stops the server with `status` for all who wait. Requires: there is one.
+  // Stops the server, and fails the waiting requests with `status`. Requires: server() is not null.
   void Stop(const absl::Status& status);
   // Destroys the server. Requires: its strands are joined, and the host is disconnected.
   void Close();
@@ -59,9 +61,9 @@ class MemberRun {
 
  private:
   absl::Status MakeServer(OpenedMember member);
-  // On any thread that reads the storage.
+  // Makes the server fail because the database is corrupt. May be called on any thread.
   void OnDamagedRead(const absl::Status& status);
-  // Returns `status`.
+  // Records in damage() if `status` calls for a repair. Returns `status`.
   absl::Status NoteDamage(absl::Status status);
   // Writes down that the member has served from these files.
   void RecordOwner();

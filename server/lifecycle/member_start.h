@@ -22,7 +22,7 @@
 
 namespace etcdd::server {
 
-// With the storage, this is all that a server needs.
+// The open WAL and the server's options. A server is created from these and a MemberStorage.
 struct OpenedMember {
   Bootstrapped log;
   EtcdServerOptions options;
@@ -30,8 +30,9 @@ struct OpenedMember {
 
 class MemberStart {
  public:
-  // Discovery changes `config`. Afterwards its force_new_cluster and force_bump_revisions say what
-  // this start has done. The constructor does not use `storage`.
+  // Open changes `config`: discovery may replace it, and force_new_cluster and force_bump_revisions
+  // are set to what this start really does. The constructor only keeps the pointer `storage`, so
+  // that object may be constructed later.
   MemberStart(Config* config, const RunParts* parts, MemberStorage* storage, DamageReport* damage);
 
   // Opens the storage and connects the host. The directory stays locked while this object lives.
@@ -45,7 +46,7 @@ class MemberStart {
  private:
   absl::Status Act(const StartStep& step);
   absl::Status ReadFiles();
-  // Reads the files after a conversion. An error: their layout is still the same.
+  // Reads the directory again after a step that should change its layout. Fails if it has not.
   absl::Status ExpectNewLayout();
   // A restart error if files have come or gone during a wait.
   absl::Status CheckSameFiles() const;
@@ -68,12 +69,13 @@ class MemberStart {
   absl::Status Restore();
   absl::Status DiscoverCluster();
   BootstrapOptions NewLogOptions() const;
-  // What a member without a log has to learn from the others first.
+  // Prepares a first start without `auto`. With `existing`, it fetches the cluster from the peers.
+  // With `new`, it checks that they have not seen this member run.
   absl::Status AskOthers(BootstrapOptions* bootstrap);
   BootstrapOptions OpenLogOptions() const;
   absl::StatusOr<Bootstrapped> OpenLog(StartAction action);
   absl::StatusOr<OpenedMember> OpenMember(StartAction action);
-  // Returns `status`.
+  // Records in the DamageReport if `status` calls for a repair. Returns `status`.
   absl::Status NoteDamage(absl::Status status);
 
   Config& config_;

@@ -1,7 +1,8 @@
 #pragma once
 
-// Asks who answers at the peer URLs that a member with data knows. The questions name no cluster,
-// so members of other clusters answer too.
+// Asks a member's peers which cluster they belong to and what they are doing. Starts, failovers and
+// health checks use this to detect a second cluster or a running quorum. Members of other clusters
+// answer too.
 //
 // Confined to the loop.
 
@@ -40,14 +41,17 @@ struct SurveyedPeer {
 };
 using Survey = std::vector<SurveyedPeer>;
 
-// The other members of --initial-cluster, and those at `more_urls`. All are silent.
+// Returns the peers to ask: the other members of --initial-cluster, and those at `more_urls`. Each
+// begins as Kind::kSilent.
 Survey PeersToSurvey(const Config& config, const std::vector<std::vector<std::string>>& more_urls);
 
-// Asks all at once. Silence does not replace an earlier answer of another cluster. `done` may run
-// within the call. Requires: `client` has this member's identity.
+// Asks all peers of `earlier` in parallel, and calls `done` with the updated survey, possibly
+// before it returns. A peer that was Kind::kOtherCluster keeps its earlier answer if it gives none
+// this time. Requires: `client` has this member's identity.
 void SurveyPeers(PeerClient& client, Survey earlier, Timeouts timeouts, bool asks_for_quorum,
                  std::function<void(Survey)> done);
-// The same while no server runs. It blocks. Cancelled: the process is to stop.
+// A blocking SurveyPeers, for use while no server runs. Returns Cancelled if the process is asked
+// to stop.
 absl::StatusOr<Survey> AwaitSurvey(Host& host, Survey earlier, Timeouts timeouts,
                                    bool asks_for_quorum);
 

@@ -37,8 +37,9 @@ class Promotion {
   void Report(base::Conditions* out) const;
 
  private:
-  // If the cluster has one voter, this first waits for a third member to answer, because two voters
-  // cannot survive a failure.
+  // Asks the leader to promote this learner. With `auto`, if the cluster has one voter and
+  // --initial-cluster lists a possible third, it first waits for such a member to answer, because
+  // two voters cannot survive a failure.
   void AskForVote();
   void AskLeader();
   void AskForVoteLater(std::string reason);

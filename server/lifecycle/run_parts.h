@@ -1,6 +1,7 @@
 #pragma once
 
-// What one run of a member gets from its process.
+// The dependencies that the daemon or the simulator passes to each run of a member (member_run.h),
+// and the state that it keeps between runs.
 
 #include <cstdint>
 #include <functional>
@@ -26,10 +27,11 @@ namespace etcdd::server {
 struct RunHistory {
   // No server has run yet, and the directory is the one that the process was started for.
   bool is_first_start = true;
-  // The last run has stopped since its data is left over: its members, and its peers' answers.
+  // Set if CheckNotLeftOver (start_decision.h) has ended the last run. It holds the members and the
+  // peers' answers of that check, so that the next start decides by the same facts.
   std::optional<std::pair<LogFacts, Survey>> leftover;
-  bool is_waiting = false;   // for a cluster, with no data that it could serve
-  bool began_empty = false;  // it has joined or founded a cluster
+  bool is_waiting = false;   // the member waits for a cluster, and has no data that it could serve
+  bool began_empty = false;  // it started without data, and has joined or founded a cluster
   uint64_t member_id = 0;    // of the last server
   // The member whose place this one took when it started without data; 0: none.
   uint64_t replaced_id = 0;
@@ -39,11 +41,12 @@ struct RunHistory {
   uint64_t log_repairs = 0;
 };
 
-// What is borrowed outlives the run.
+// All pointers must outlive the run.
 struct RunParts {
   Host* host = nullptr;
   RunHistory* history = nullptr;
-  // Strands, clock, random numbers, metrics and the two ends. The run adds tokens and storage.
+  // Strands, clock, random numbers, metrics, and the callbacks on_fatal and on_removed. The run
+  // adds the token provider and the storage.
   EtcdServerParts server;
   base::Strand* wal_background = nullptr;  // prepares the next segment; may be null
   MemoryBudget memory;
@@ -52,18 +55,20 @@ struct RunParts {
 
   // The rest may be empty.
 
-  // Called if the directory is etcd's, to convert it. Returns the etcd that the others run.
+  // Converts a data directory of etcd in place. Returns the etcd release that the other members
+  // run, if any.
   std::function<absl::StatusOr<std::optional<membership::Release>>()> take_over;
   // Binds the listeners for clients.
   std::function<absl::Status()> listen;
   // Finds the cluster of a member without a log, in place of --initial-cluster.
   std::function<absl::StatusOr<Config>()> discover;
-  // For `auto`. The first is joining::Hooks::read_archive. The second fills the unfinished data
-  // directory from the archive, for the member and the cluster of these options.
+  // Used with `auto`. `read_archive` checks whether the archive holds a backup (joining::Hooks).
+  // `restore` fills the unfinished data directory from the archive, for the member and the cluster
+  // that the options name.
   std::function<absl::Status()> read_archive;
   std::function<absl::Status(const BootstrapOptions&)> restore;
   ArchiveReader read_archived_history;  // before a failover
-  // Change sizes that no flag sets.
+  // These may adjust options that no flag sets, before the WAL is opened and the server is created.
   std::function<void(BootstrapOptions*)> tune_log;
   std::function<void(EtcdServerOptions*)> tune_server;
 };

@@ -17,7 +17,7 @@
 
 namespace etcdd::server {
 
-// nullopt: not gathered yet.
+// The input of DecideStart. A field is nullopt until an action has gathered it.
 struct StartFacts {
   DirectoryState directory;
   std::optional<Survey> peers;
@@ -29,16 +29,16 @@ struct StartFacts {
 
 enum class StartAction : uint8_t {
   // Another decision follows these.
-  kDropHalfFounded,
-  kRepairVersion,
-  kTakeOver,  // converts etcd's data with --take-over-etcd-data, and refuses without
-  kLock,      // also creates the directory
-  kDropNote,
+  kDropHalfFounded,  // deletes the files of an interrupted founding or restore
+  kRepairVersion,    // rewrites etcdd.version
+  kTakeOver,         // converts etcd's data with --take-over-etcd-data, and refuses without
+  kLock,             // also creates the directory
+  kDropNote,         // removes a damage note that is about another member
   kDropFailoverRecord,
   kSetAsideUnused,
   kAskPeers,
-  kWait,  // and ask the peers again
-  kIgnoreForce,
+  kWait,         // waits, and asks the peers again
+  kIgnoreForce,  // goes on as without --force-new-cluster
   kPlanFailover,
   kOpenDatabase,
   kWriteFailover,
@@ -56,13 +56,15 @@ enum class StartAction : uint8_t {
 
 struct StartStep {
   StartAction action;
-  absl::Status reason = {};  // of kWait, kIgnoreForce, kRefuse and kResumeRepair
+  absl::Status reason = {};  // the reason for kWait, kIgnoreForce, kRefuse and kResumeRepair
 };
 
 StartStep DecideStart(const Config& config, const StartFacts& facts);
 
-// For the only voter of a cluster, whose settings list other members. An error: its data is left
-// over, because those form another cluster or a restore is requested.
+// Checks whether the only voter of a cluster may serve although --initial-cluster lists other
+// members. Returns FailedPrecondition if its data seems left over from an earlier installation:
+// those members form another cluster, or the data has other peer URLs than the settings and
+// --backup-restore-if-empty is set.
 absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const Survey& peers);
 
 }  // namespace etcdd::server

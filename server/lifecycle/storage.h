@@ -1,10 +1,11 @@
 #pragma once
 
-// A member's files below member/snap: the backend and which directory holds it, raft's .snap
-// files, images of other members, and what of it may be deleted.
+// Manages a member's files below member/snap during one run. It opens the database (the backend),
+// saves raft's .snap files, receives and installs database snapshots from other members, and purges
+// old .snap files and WAL segments.
 //
-// Open blocks and runs before the server does. What AddTo hands out blocks too, on the threads that
-// EtcdServerParts names.
+// Open blocks, and runs before the server does. The callbacks that AddTo sets block too, on the
+// threads that EtcdServerParts names.
 
 #include <atomic>
 #include <functional>
@@ -30,7 +31,7 @@ namespace etcdd::server {
 // Opens the backend in a directory, or makes an empty one there.
 using BackendOpener =
     std::function<absl::StatusOr<std::unique_ptr<mvcc::Backend>>(const std::string& path)>;
-// Returns the sink for the state that a leader sends with a snapshot (receive_image.h).
+// Returns the sink that receives a database snapshot from the leader (receive_image.h).
 using StateReceiver = std::function<std::unique_ptr<consensus::ImageSink>(
     InstallOptions options, const raft::Snapshot& snapshot)>;
 
@@ -44,13 +45,14 @@ class MemberStorage {
     ServerMetrics* metrics = nullptr;
     BackendOpener open_backend;
     StateReceiver receive_state;
-    // Hears of each read and write that meets damage, on any thread.
+    // Called, on any thread, for each read or write of the database that finds corruption.
     std::function<void(const absl::Status&)> on_damage;
     const EtcdServerParts* server = nullptr;  // for the free space of the disks
   };
   explicit MemberStorage(Parts parts);
 
-  // Writes the version file again, if the backend shows the format.
+  // Rewrites a lost or corrupt etcdd.version if the database opens, which proves its format.
+  // Otherwise it leaves that file alone, and returns OK.
   absl::Status RepairVersionFile() const;
   // Removes what interrupted work left, opens the backend, and brings it to where the WAL's newest
   // snapshot is. Requires: the data directory is locked by this process.
@@ -58,24 +60,24 @@ class MemberStorage {
   const std::shared_ptr<mvcc::Backend>& backend() const { return backend_; }
   bool backend_existed() const { return backend_existed_; }
   const std::string& backend_path() const { return backend_path_; }
-  // Gives a server the backend and its ways to the files.
+  // Sets the backend in `parts`, and the callbacks that save, install and purge files.
   void AddTo(EtcdServerParts* parts);
   void Close() { backend_.reset(); }
-  // An image that is being loaded is given up; the leader sends it again. From any thread.
+  // Cancels the loading of a database snapshot; the leader will send it again. Thread-safe.
   void GiveUpInstalling() { giving_up_ = true; }
-  // The purge spares the WAL from this entry on, which the backup lacks: its newest part, up to
-  // --backup-backlog-bytes and to as much as the disk has free. From any thread.
+  // Keeps the WAL from entry `index` on from being purged, because the backup still lacks it. If
+  // that is more than --backup-backlog-bytes or than the disk has free, only the newest part is
+  // kept. Thread-safe.
   void KeepWalFrom(uint64_t index) { wal_kept_from_ = index; }
 
  private:
   absl::Status SaveSnapshot(const SnapshotPoint& point) const;
-  // Deletes segments of the WAL, snapshots and images beyond what is to be kept. Failures are
-  // logged.
+  // Deletes the WAL segments and .snap files beyond those to be kept. Failures are logged.
   void PurgeFiles(uint64_t disk_free_bytes, uint64_t kept_seq);
   // Measures both disks, and returns the free bytes of the one with the WAL.
   uint64_t MeasureDisks() const;
   void FreeWalSpace() const;
-  // 0: all.
+  // Returns how many WAL segments a purge keeps; 0 means all.
   size_t WalFilesToKeep(uint64_t disk_free_bytes) const;
   absl::StatusOr<std::unique_ptr<mvcc::Backend>> OpenBackend(const std::string& path) const;
   InstallOptions Installing() const;

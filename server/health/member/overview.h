@@ -1,9 +1,9 @@
 #pragma once
 
-// The health of the cluster. A member collects the vitals of the others and makes a diagnosis
-// (diagnosis.h): when it is asked, and every two election timeouts for its metrics. The others so
-// also learn whom it reaches. Each member samples its own counters for an hour, at no cost to
-// requests.
+// Produces the cluster's health report on a running member. It asks the other members for their
+// status (vitals), and passes the answers to diagnosis.h. It does so on request, and in a regular
+// round every two election timeouts, which feeds the metrics and shows which peers it reaches. It
+// also keeps an hour of samples of this member's counters, at no cost to requests.
 //
 // Confined to the loop.
 
@@ -30,16 +30,17 @@
 
 namespace etcdd::server {
 
-// On the peer URLs. The body of the request is an OverviewRequest, that of the reply Vitals.
+// The HTTP path at which peers ask for vitals. The request's body is an OverviewRequest, and the
+// reply's body is Vitals.
 inline constexpr std::string_view kVitalsPath = "/etcdd/vitals";
 inline constexpr absl::Duration kSampleInterval = absl::Seconds(10);
 inline constexpr size_t kSamplesMax = 360;
-// That wait for other members at once.
+// How many reports may wait for other members at once. Beyond that, Ask fails.
 inline constexpr size_t kOverviewQuestionsMax = 32;
 
 class Overview {
  public:
-  // What only the process knows.
+  // What the process adds to the report, because the server does not know it.
   struct Host {
     std::function<uint64_t()> requests = [] { return 0; };  // since its start
     std::function<void(v1::Vitals*)> add_vitals = [](v1::Vitals*) {};
@@ -55,8 +56,10 @@ class Overview {
 
   // Takes a sample, and asks the others, when that is due.
   void OnTick();
+  // Returns this member's vitals.
   v1::Vitals Own(const v1::OverviewRequest& request);
-  // Answers when each member has answered or had its time. The answer has no header.
+  // Asks all members, and calls `done` with the report when each has answered or timed out. The
+  // response header is not set.
   void Ask(const v1::OverviewRequest& request, Answered done);
   // The facts of the last regular round. The reference stays valid, and follows later rounds.
   const ClusterFacts& facts() const { return facts_; }
@@ -81,7 +84,7 @@ class Overview {
   void AskPeer(v1::MemberOverview* listed, const std::shared_ptr<Question>& question);
   void Answer(Question& question);
   void AddLinks(v1::Vitals* vitals) const;
-  // Gives a time to the conditions that have none.
+  // Sets `since` on the conditions that lack it. `onsets` remembers those times between calls.
   void Date(ConditionList* conditions, Onsets* onsets) const;
 
   const LocalMember* const server_;

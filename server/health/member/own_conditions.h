@@ -22,10 +22,11 @@ class OwnConditions {
   OwnConditions(const LocalMember* member, const Components* own);
 
   void OnTick();
-  // Judges the syncs since the last call. Called every few seconds.
+  // Checks whether the WAL syncs since the last call were slow. Call it every few seconds.
   void CheckSyncs();
   void Report(base::Conditions* out);
-  // Only for a member without automatic compaction.
+  // On the leader, adds a condition if the history is large and nobody has compacted it lately.
+  // Call it only for a member without automatic compaction.
   void ReportCompaction(base::Conditions* out);
 
  private:

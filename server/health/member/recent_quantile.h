@@ -1,6 +1,7 @@
 #pragma once
 
-// A quantile of what histograms have counted since the last look.
+// Estimates a quantile, such as the p99 latency, of only those values that a set of histograms has
+// recorded since the previous estimate.
 
 #include <cstddef>
 #include <cstdint>
@@ -22,8 +23,8 @@ class RecentQuantile {
     seen_.resize(histograms_.front()->bounds().size() + 1);
   }
 
-  // Linear within its bucket, and at most the highest bound, as in Prometheus. Nothing: no value
-  // has been counted since the last call.
+  // Returns the quantile of the values since the last call, or nullopt if there were none. As in
+  // Prometheus, it is interpolated linearly within its bucket, and is at most the highest bound.
   std::optional<double> Take() {
     std::vector<uint64_t> added(seen_.size());
     uint64_t total = 0;

@@ -12,7 +12,8 @@
 
 namespace etcdd::server {
 
-// Empty: the general remedy of that kind says all.
+// Returns the remedy for `kind`, or "" if the general one in server/health/condition_texts.h is
+// enough.
 std::string BackupRemedy(base::ConditionKind kind, const archive::DryRun& found,
                          const BackupConfig& config);
 

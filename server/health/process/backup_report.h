@@ -1,6 +1,6 @@
 #pragma once
 
-// What a member's overview shows of its backup.
+// Adds the status of a member's backup to its health report.
 
 #include "proto/overview.pb.h"
 #include "server/backup/archive/shipping/archiver.h"

@@ -1,8 +1,8 @@
 #pragma once
 
-// What would a running member do if it started with an empty disk? This is a dry run of DecideStart
-// and joining::NextStep. Whether the others would then admit it is for them to say
-// (server/health/diagnosis.h).
+// Predicts, for the health report, whether a running member would rejoin its cluster if it
+// restarted with an empty disk. This is a dry run of DecideStart and joining::NextStep. Whether the
+// other members would admit it is checked in server/health/diagnosis.h.
 //
 // ForecastEmptyStart is a pure function. DiskLossForecast is confined to the loop.
 
@@ -28,7 +28,8 @@ struct RunningCluster {
   uint64_t bootstrap_id = 0;  // 0: not known
 };
 
-// `unlisted`: who answers at the URLs of --initial-cluster that no member has.
+// Returns whether the member would ask to rejoin and whom it would ask, or why it would not.
+// `unlisted` holds the answers from those URLs of --initial-cluster that no current member has.
 v1::Rejoin ForecastEmptyStart(const Config& config, const RunningCluster& cluster,
                               const Survey& unlisted);
 
@@ -38,7 +39,8 @@ class DiskLossForecast {
   DiskLossForecast(const Config* config, PeerClient* peers, const base::Clock* clock)
       : config_(*config), peers_(*peers), clock_(*clock) {}
 
-  // Also asks the unlisted URLs. Later calls use their answers.
+  // Returns the prediction. With `auto`, it also queries in the background those URLs of
+  // --initial-cluster that no current member has. Later calls use the answers.
   v1::Rejoin Forecast(const membership::Cluster& cluster, uint64_t bootstrap_id,
                       const SettingsFiles& files);
   // Adds a condition if a removed member at one of those URLs has a quorum of its own.

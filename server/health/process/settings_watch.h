@@ -1,7 +1,8 @@
 #pragma once
 
-// Keeps a recent reading of the files that a member's settings name. A detached thread reads them,
-// because they may lie on a mount that hangs.
+// Rereads the files that a member's settings name, such as secrets and CA certificates, and caches
+// the result for the health report. A detached thread reads them, because they may be on a mount
+// that hangs.
 //
 // Confined to the loop.
 
@@ -19,12 +20,12 @@ class SettingsWatch {
   SettingsWatch(const Config* config, const base::Clock* clock, base::Strand* loop)
       : config_(*config), clock_(*clock), inbox_(loop) {}
 
-  // Returns the last reading, with a digest in place of each shared content. Begins the next
-  // reading if it is due.
+  // Returns the cached result without blocking, and starts the next read if it is due.
+  // SettingsFiles::shared holds digests instead of the files' contents.
   const SettingsFiles& Latest();
-  // When that reading began. The infinite past: none has ended yet.
+  // When the cached read began, or the infinite past if no read has finished yet.
   absl::Time read_at() const { return read_at_; }
-  // False before the first reading has ended, and while a file hangs.
+  // Whether the cached read began within the last minute. False until the first read has finished.
   bool IsRecent() const;
 
  private:

@@ -1,9 +1,11 @@
 #pragma once
 
-// The three steps of a failover: plan, write, claim (README.md). `etcddutl failover` and
-// --force-new-cluster both take them.
+// Makes a stopped member the only voter of its cluster, after the quorum is lost. A failover has
+// three steps: plan, write and claim (README.md). `etcddutl failover` and --force-new-cluster both
+// use this code.
 //
-// Blocks. Cancelled: the process is to stop. Requires: it has locked the directory.
+// The steps block, and return Cancelled if the process is asked to stop.
+// Requires: this process has locked the directory.
 
 #include <cstdint>
 #include <functional>
@@ -23,19 +25,19 @@
 
 namespace etcdd::server {
 
-// What the archive holds of a member's history.
+// How far the backup archive reaches for the member's cluster.
 struct ArchivedHistory {
-  std::string timeline;  // empty: nothing
+  std::string timeline;  // empty: the archive has nothing of this cluster
   uint64_t index = 0;
   int64_t revision = 0;
-  std::string forced_timeline;  // of a cluster that a failover has made of it; empty: none
+  std::string forced_timeline;  // of a newer cluster that a failover has made; empty: none
 };
 using ArchiveReader = std::function<absl::StatusOr<ArchivedHistory>(const FailoverRecord&)>;
 
 struct FailoverRequest {
   uint64_t bump_revisions = 0;
   bool asks_peers = true;
-  bool is_dry_run = false;     // other members do not give way to it
+  bool is_dry_run = false;     // if true, other members do not cancel their failover for this one
   ArchiveReader read_archive;  // may be empty
 };
 
@@ -46,8 +48,8 @@ struct FailoverPlan {
   absl::Status refusal;  // OK: the member may fail over
 };
 
-// Reads the WAL, and asks the peers and the archive. Changes no file. If `state` has a failover,
-// the plan continues that one.
+// Decides whether the member may fail over, from its WAL, its peers and the archive. Changes no
+// file. If `state` has an unfinished failover, the plan continues that one.
 absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
                                           const DirectoryState& state,
                                           const FailoverRequest& request);
@@ -64,7 +66,9 @@ struct StoppedMember {
 absl::Status WriteFailover(Host& host, const Config& config, StoppedMember member,
                            FailoverRecord* record);
 
-// Asks the peers a last time, and records the result: Stage::kClaimed or Stage::kGivenUp.
+// Decides, just before the member first serves, whether it still may. Asks the peers again if
+// `record` says so. Saves the result in the record, and returns OK for both Stage::kClaimed and
+// Stage::kGivenUp.
 absl::Status ClaimFailover(Host& host, const Config& config, FailoverRecord* record);
 
 // Logs which writes the new cluster lacks.

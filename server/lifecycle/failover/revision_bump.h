@@ -1,10 +1,10 @@
 #pragma once
 
-// Bumps the revision of a forced member, and marks it compacted. Clients may have seen revisions
+// Bumps the revision during a failover, and marks it compacted. Clients may have seen revisions
 // that the member lacks, and must never see those again with other contents.
 //
-// Both functions can be repeated after a crash. They block. Requires: `log` was forced, and its WAL
-// is closed.
+// All functions block, and can be repeated after a crash.
+// Requires: `log` was opened with force_new_cluster, and its WAL is closed.
 
 #include <cstdint>
 #include <memory>
@@ -20,7 +20,7 @@
 
 namespace etcdd::server {
 
-// Reads the database as a start does, and returns the damage that a start would find.
+// Loads the database as a start does. Returns DataLoss if that finds corruption.
 absl::Status CheckDatabaseLoads(Host& host, const EtcdServerOptions& options,
                                 const FailoverRecord& record,
                                 const std::shared_ptr<mvcc::Backend>& backend);
@@ -31,8 +31,10 @@ absl::StatusOr<int64_t> ApplyWholeLog(Host& host, const EtcdServerOptions& optio
                                       const Bootstrapped& log,
                                       const std::shared_ptr<mvcc::Backend>& backend);
 
-// The bump is no entry of the raft log. So this first cuts the log at a snapshot: later members get
-// the database, and no repair rebuilds it from the log.
+// Raises the revision by record.bump_revisions, durably and only once. The bump is not a raft
+// entry, so replaying the WAL would miss it. This therefore first records a snapshot at the WAL's
+// end: new members then get the database, and no repair rebuilds it from the WAL.
+// Requires: ApplyWholeLog has succeeded.
 absl::Status BumpForcedRevision(Host& host, const DataDir& dir, const FailoverRecord& record,
                                 const Bootstrapped& log, mvcc::Backend& backend);
 

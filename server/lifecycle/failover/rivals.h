@@ -1,6 +1,7 @@
 #pragma once
 
-// Decides from the peers' answers whether a member may become a cluster of its own (README.md).
+// Decides from the peers' answers whether a member may fail over, so that members which reach each
+// other do not form two clusters (README.md). A rival is another member that fails over too.
 //
 // Pure functions.
 
@@ -13,13 +14,14 @@
 
 namespace etcdd::server {
 
-// Before anything is written. `voters` are those of the member's cluster. FailedPrecondition: a
-// quorum runs, a newer cluster exists, or another member fails over and comes first.
+// The check before a failover changes any file. `voters` are those of the member's cluster. Returns
+// FailedPrecondition if a quorum runs, a newer cluster exists, or a rival has precedence.
 absl::Status CheckMayFailOver(const FailoverRecord& own, const std::set<uint64_t>& voters,
                               const Survey& peers);
 
-// Before the first election. FailedPrecondition: this member must not serve. Unavailable: a rival
-// has yet to give up, so ask again.
+// The check after the files are written, and before the first election. Returns FailedPrecondition
+// if this member must not serve. Returns Unavailable while a rival has yet to give up; ask the
+// peers again then.
 absl::Status CheckMayServe(const FailoverRecord& own, const Survey& peers);
 
 }  // namespace etcdd::server

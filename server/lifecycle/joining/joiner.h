@@ -1,7 +1,8 @@
 #pragma once
 
-// Finds a place in a cluster for a member that has no usable log. In each round it asks its peers
-// what they are, and does what next_step.h says. It changes no file but the directory id.
+// Finds the cluster that a member without a usable WAL will join or found. In each round it asks
+// the peers for their state, and does what next_step.h decides, such as asking to be added. The
+// only file that it writes is the directory id (server/datadir/directory_id.h).
 //
 // Blocks; no member runs on the directory.
 
@@ -19,30 +20,34 @@
 
 namespace etcdd::joining {
 
-// All may be empty. An error from the last two ends the search.
+// Optional callbacks of FindCluster. An error from the last two makes it fail.
 struct Hooks {
-  // As View::archive.
+  // Checks whether the archive holds a backup. View::archive explains the result.
   std::function<absl::Status()> read_archive;
-  // The cluster has given a member with a damaged log this id.
+  // Saves the new id that the cluster has given to a member with a corrupt WAL.
   std::function<absl::Status(const server::Successor&)> save_successor;
-  // Runs after each wait.
+  // Checks after each wait that the member's files have not changed.
   std::function<absl::Status()> check_files;
 };
 
+// How the member is to start: by joining a cluster, by founding one, or with its empty WAL.
 struct Admission {
   // The cluster that lists this member. nullopt: it founds one with `founders`, itself among them.
   std::optional<server::JoinedCluster> cluster;
   std::vector<membership::Member> founders = {};
-  bool restores = false;   // the founder begins with the archive's data
-  uint64_t id = 0;         // a founder's own
-  bool keeps_log = false;  // instead of all that: the cluster lists Self::empty_log_id
+  bool restores = false;  // the founder begins with the archive's data
+  uint64_t id = 0;        // a founder's own
+  // The cluster lists Self::empty_log_id, so the member restarts with that WAL. The fields above
+  // are then unused.
+  bool keeps_log = false;
   // The id is that of Hooks::save_successor, or the one that Self had from a repair.
   bool id_is_from_repair = false;
   uint64_t replaced_id = 0;  // the member that has served at these URLs; 0: none
 };
 
-// Returns when the member has a place. Cancelled: the process is asked to stop. Other errors say
-// what an operator can do. Requires: `host` listens, and this process has locked the directory.
+// Waits until the member can join or found a cluster. Returns Cancelled if the process is asked to
+// stop. Other errors say what an operator can do.
+// Requires: `host` listens, and this process has locked the directory.
 absl::StatusOr<Admission> FindCluster(server::Host& host, const server::Config& config, Self self,
                                       Hooks hooks);
 

@@ -1,7 +1,7 @@
 #pragma once
 
-// What a member does that has no usable log: it founds a cluster, joins one, or waits. README.md
-// has the rules and why they are safe.
+// Decides whether a member without a usable WAL founds a cluster, joins one, or waits. joiner.h
+// gathers the input and carries out the decision. README.md has the rules and why they are safe.
 //
 // Values and pure functions.
 
@@ -18,7 +18,7 @@
 
 namespace etcdd::joining {
 
-// The files of the member that this one was.
+// Whether the directory still holds the files of a former member id, and why they are unusable.
 enum class OldFiles { kNone, kDamagedLog, kRemoved };
 
 using membership::Consent;
@@ -28,8 +28,8 @@ struct Self {
   OldFiles files = OldFiles::kNone;
   uint64_t cluster_id = 0;     // 0: it may join any cluster
   uint64_t former_id = 0;      // 0: it has none
-  uint64_t applied_index = 0;  // of the storage beside a damaged log; 0: not known
-  uint64_t id = 0;             // under which it may start a log; 0: it has none yet
+  uint64_t applied_index = 0;  // of the database, if the WAL is corrupt; 0: not known
+  uint64_t id = 0;             // the member id for its new WAL; 0: it has none yet
   bool id_is_from_repair = false;
   uint64_t empty_log_id = 0;  // it has a log under this id, with no entry yet; 0: none
   std::string removal;        // with OldFiles::kRemoved, the error that has reported the removal
@@ -42,29 +42,32 @@ struct Self {
 struct Peer {
   std::string name;  // in --initial-cluster; empty: only the files know these URLs
   std::vector<std::string> urls;
-  // Not 0: it is empty, and has this member's list, token and secret. This is its directory id.
+  // The peer's directory id, if it has no data and has the same --initial-cluster, token and join
+  // secret as this member. Otherwise 0.
   uint64_t empty_id = 0;
-  Consent consent = Consent::kRestoreOrFound;  // with `empty_id`
-  // Not 0: it runs in this cluster, and has these members.
+  Consent consent = Consent::kRestoreOrFound;  // what an empty peer allows the founder to do
+  // The cluster in which the peer runs (0: none), and the members that it lists.
   uint64_t cluster_id = 0;
   std::vector<membership::Member> members;
   uint64_t bootstrap_id = 0;  // a forced cluster differs from its origin only in this; 0: not told
-  bool is_current = false;    // it has proved that it does not lag
-  // Its member with this one's peer URLs that an operator has added and that has never started.
+  bool is_current = false;    // it has completed a linearizable read, so it does not lag
+  // The id of a member that the peer lists at this member's peer URLs, and that was added but has
+  // never started; 0: there is none.
   uint64_t unused_id = 0;
-  std::string problem;   // why it is no member; of an empty one, what it waits for
+  std::string problem;   // why it shows no cluster; if it is empty, what it waits for
   absl::Status refusal;  // its answer to Action::kAsk (server/member/replacement.h)
   bool is_silent = false;
   membership::PeerIdentity identity;  // what it has said about itself
 };
 
+// All that the member knows in one round: the input of NextStep.
 struct View {
   Self self;
   std::vector<Peer> peers;
-  bool has_asked = false;
+  bool has_asked = false;  // Action::kAsk was already tried in this round
   // The round before this one has seen the same empty directories.
   bool is_unchanged = false;
-  // A member of this cluster has dialled this one lately; 0: none has.
+  // The id of a cluster whose member has recently connected to this one; 0: none has.
   uint64_t dialled_by = 0;
   // OK: there is no archive, or it is empty. AlreadyExists: it holds a backup. nullopt: not read.
   std::optional<absl::Status> archive;
@@ -74,28 +77,29 @@ enum class Action {
   kWait,
   kStop,
   kStopAsRemoved,
-  kAsk,            // the peers, to add this member
-  kReadArchive,    // and decide again
-  kTakeNewId,      // the present one must never start a log
-  kTakeAsRemoved,  // the damaged files are those of a removed member
-  kKeepEmptyLog,   // and restart with it
-  kFound,          // with a log that adds `members`
-  kRestore,        // from the archive, for `members`
-  kJoin,           // with an empty log, in the cluster of `peer`; old files go first
-  kJoinAsAdded,    // the same under the id that `peer` has, which must be confirmed
+  kAsk,            // ask the peers to add this member
+  kReadArchive,    // fill in View::archive, and decide again
+  kTakeNewId,      // choose a new id; the present one must never start a WAL
+  kTakeAsRemoved,  // treat the corrupt files as those of a removed member
+  kKeepEmptyLog,   // restart with the existing WAL, which has no entry
+  kFound,          // found a cluster of Step::members
+  kRestore,        // the same, with the data from the archive
+  kJoin,           // give up any old files, and join the cluster of Step::peer with an empty WAL
+  kJoinAsAdded,    // the same, after confirming that the id which it lists has never started
 };
 
 struct Step {
   Action action = Action::kWait;
   std::string reason = {};  // of a wait, a stop and kTakeAsRemoved, with the remedy
   std::vector<membership::Member> members = {};
-  size_t peer = 0;
-  Consent consent = Consent::kNothing;  // of kWait
+  size_t peer = 0;                      // an index into View::peers
+  Consent consent = Consent::kNothing;  // with kWait: what this member allows the founder to do
 };
 
 Step NextStep(const server::Config& config, const View& view);
 
-// The commands that replace this member, as a sentence. `id` 0: it is not known.
+// Returns a sentence for an error message, with the commands that replace this member. Pass 0 if
+// its `id` is not known.
 std::string HowToReplace(const server::Config& config, uint64_t id);
 
 }  // namespace etcdd::joining

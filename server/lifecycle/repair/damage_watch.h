@@ -1,9 +1,10 @@
 #pragma once
 
-// A backend that tells when a read or a write of it meets damage, whoever asked: a client, a hash,
-// a compaction, an image for another member. The caller gets the error all the same.
+// Wraps a backend to report every read or write that finds corruption (DataLoss). So a repair can
+// start whoever finds it: a client's request, a hash check, a compaction, or a snapshot for another
+// member. The caller still gets the error.
 //
-// Thread-safe, as the backend inside.
+// As thread-safe as the wrapped backend.
 
 #include <functional>
 #include <memory>
@@ -13,7 +14,7 @@
 
 namespace etcdd::repair {
 
-// `tell` is called on any thread that uses the backend, with the error; for each such error anew.
+// Returns the wrapper. It calls `tell` with each such error, on the thread that got the error.
 std::unique_ptr<mvcc::Backend> WatchForDamage(std::unique_ptr<mvcc::Backend> backend,
                                               std::function<void(const absl::Status&)> tell);
 

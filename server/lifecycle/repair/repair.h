@@ -1,22 +1,23 @@
 #pragma once
 
-// What a member does whose files are damaged, between two runs: it gets ready for a
-// start with the state of the others in place of its own (docs/damage.md).
+// Repairs a member whose files are corrupt, between two runs, so that it can start again
+// (docs/damage.md). The method depends on which part is corrupt:
 //
-//   storage  The log is whole, and with it all that was acknowledged and voted for: the member
-//            stays who it is. Another member sends its state, the log goes on behind it, and the
-//            damaged storage is removed. A log that begins with the first entry needs no other
-//            member.
-//   log      What the member acknowledged and voted for may be forgotten, so it must not go on
-//            under its id. The others remove it and add it again as a learner; it begins with
-//            nothing, and gets its vote back when it has caught up (old_files.h).
+// - The database. The WAL still has all that the member acknowledged and voted for, so the member
+//   keeps its id. It receives a database snapshot from another member, records that in the WAL, and
+//   deletes the corrupt database. If the WAL begins with the first entry, the next start rebuilds
+//   the database from it instead.
+// - The WAL. The member may have forgotten what it acknowledged and voted for, so it must not keep
+//   its id. The others remove it and add it again as a learner. It starts without data, and gets
+//   its vote back when it has caught up (old_files.h).
 //
-// With `auto`, the loss of one of two disks is repaired like a damaged log.
-// A removed member joins with nothing once it was added again.
+// With `auto`, the loss of one of two disks is repaired like a corrupt WAL.
+// A removed member rejoins without data once it has been added again.
 //
-// Meanwhile it serves no client and takes no part in raft. A kill at any point is harmless: the
-// next start finds the damage again, with the help of the note (damage_note.h).
-// If a missing disk appears, the repair ends with a RestartError (stop_reason.h).
+// During a repair the member serves no client and takes no part in raft. A kill at any point is
+// harmless: the next start finds the corruption again, with the help of the damage note
+// (server/datadir/damage_note.h). If a missing disk appears, the repair ends with a RestartError
+// (stop_reason.h).
 //
 // Blocks; no member runs on the directory.
 
@@ -29,10 +30,11 @@
 
 namespace etcdd::repair {
 
-// Returns what was repaired: the log may turn out to be damaged as well as the storage. Then the
-// member can be started again. Cancelled: the process was asked to stop. Other errors say what an
-// operator can do. `host` is disconnected afterwards. `receiving` says how another member's state
-// is loaded; its file system, clock and directory are taken from `host` and `config`.
+// Repairs the member, which can then be started again. Returns the part that was repaired: that is
+// the WAL if it turns out to be corrupt as well as the database. Returns Cancelled if the process
+// is asked to stop. Other errors say what an operator can do. `host` is disconnected afterwards.
+// `receiving` says how another member's snapshot is loaded; its file system, clock and directory
+// are taken from `host` and `config`.
 absl::StatusOr<server::DamagedPart> Repair(server::Host& host, const server::Config& config,
                                            server::Damage damage, server::InstallOptions receiving);
 

@@ -1,5 +1,5 @@
 # Debian's hardening flags, and libstdc++'s bounds checks. The server parses untrusted input, so a
-# memory error must stop it. docs/performance.md has the cost. Sanitizers bring their own checks.
+# memory error must stop it. ADR 0037 has the cost. Sanitizers bring their own checks.
 if(ETCDD_SANITIZE)
   return()
 endif()

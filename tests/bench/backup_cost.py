@@ -3,7 +3,7 @@
 
     backup_cost.py PROGRAM [--turns 6] [--seconds 2] [--sizes 256 10000] [--texts random objects]
 
-Prints a Markdown table that compares the sums of all turns, with backups to without. The archive
+Prints a Markdown table with the medians of the turns, without and with the backup. The archive
 is a directory on the members' disk, unless --archive-parent names another place.
 
 The backup must keep up: the run fails if a write waits more than a second for the archive. A turn
@@ -12,11 +12,11 @@ count too. With default flags none does, since nothing is compacted; --flags can
 """
 
 import argparse
-import collections
 import json
 import os
 import pathlib
 import shlex
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -50,17 +50,20 @@ def _backup_metric(of: member.Member, name: str) -> float:
 
 
 def _turn(at: member.Member, backed: member.Member, command: list[str]) -> tuple[dict, float]:
-    """Returns what to add to the member's sums, and the backup's longest lag."""
+    """Returns the puts a second and the CPU of a put, and the backup's longest lag."""
     ticks, lag = _cpu_ticks(at), 0.0
     with subprocess.Popen([*command, "--endpoint", at.endpoint], stdout=subprocess.PIPE) as bench:
         while bench.poll() is None:
             time.sleep(0.25)
             lag = max(lag, _backup_metric(backed, "lag_seconds"))
-        report = bench.stdout.read()
+        output = bench.stdout.read()
     if bench.returncode != 0:
         sys.exit("the load generator has failed")
     _await_rest(at)
-    return {"rate": json.loads(report)["rate"], "ticks": _cpu_ticks(at) - ticks}, lag
+    report = json.loads(output)
+    cpu_seconds = (_cpu_ticks(at) - ticks) / os.sysconf("SC_CLK_TCK")
+    puts = report["rate"] * report["seconds"]
+    return {"rate": report["rate"], "micros": 1e6 * cpu_seconds / puts}, lag
 
 
 def _row(size: int, text: str, args: argparse.Namespace) -> str:
@@ -76,22 +79,21 @@ def _row(size: int, text: str, args: argparse.Namespace) -> str:
             time.sleep(0.1)
         for one in order:  # a new member spends its first seconds on page faults
             _turn(one, backed, command)
-        sums = {one: collections.Counter() for one in order}
+        turns = {one: [] for one in order}
         lag = 0.0
         for _ in range(args.turns):
             order.reverse()
             for one in order:
-                counts, turn_lag = _turn(one, backed, command)
-                sums[one].update(counts)
+                figures, turn_lag = _turn(one, backed, command)
+                turns[one].append(figures)
                 lag = max(lag, turn_lag)
         for name in ("gaps_total", "failures_total", "lag_seconds"):
             if _backup_metric(backed, name) != 0:
                 sys.exit(f"the backup did not keep up: {name}")
         if lag > _LAG_SECONDS_MAX:
             sys.exit(f"the backup did not keep up: a write waited {lag:.1f} s")
-    rates = [sums[one]["rate"] / args.turns for one in (plain, backed)]
-    micros = [1e6 * sums[one]["ticks"] / os.sysconf("SC_CLK_TCK") / sums[one]["rate"] / args.seconds
-              for one in (plain, backed)]
+    rates, micros = ([statistics.median(turn[name] for turn in turns[one])
+                      for one in (plain, backed)] for name in ("rate", "micros"))
     return (f"| {size} | {text} | {rates[0]:.0f} / {rates[1]:.0f} | {rates[1] / rates[0]:.2f} "
             f"| {micros[0]:.1f} / {micros[1]:.1f} | {lag:.2f} |")
 

@@ -132,8 +132,11 @@ def main():
           f'width="{_WIDTH}" font-family="sans-serif" font-size="12">')
     print(f'<rect width="{_WIDTH}" height="{_HEIGHT}" fill="#fff"/>')
     for i, (server, color) in enumerate(colors.items()):
-        most = f"{largest[server]['nodes']:,} nodes" if server in largest else "no run"
-        _text(65 + 600 * i / len(colors), 26, f"{server} held {most}", "start", color,
+        if server in largest:
+            verdict = f"held {largest[server]['nodes']:,}"
+        else:
+            verdict = f"failed at {min(r['nodes'] for r in runs if r['server'] == server):,}"
+        _text(65 + 600 * i / len(colors), 26, f"{server} {verdict} nodes", "start", color,
               ' font-size="15" font-weight="bold"')
     _text(_WIDTH - 30, 26, "● held   ○ not held", "end")
     _draw_limits(runs, colors)

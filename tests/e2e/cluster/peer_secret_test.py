@@ -242,8 +242,8 @@ class ClusterTest(SecretCase):
 
 class MemberTest(SecretCase):
     def test_no_route_answers_without_the_secret(self):
-        table = (_ROOT / "docs/reference/peer-protocol.md").read_text("utf-8")
-        routes = set(re.findall(r"^\| (GET|POST) (/\S+) \|", table, re.MULTILINE))
+        page = (_ROOT / "docs/reference/peer-protocol.md").read_text("utf-8")
+        routes = set(re.findall(r"^(?:\||#+) (GET|POST) (/\S+)", page, re.MULTILINE))
         routes |= {("POST", "/etcdd/image"), ("POST", "/etcdd/own-version"), ("GET", "/")}
         self.assertGreater(len(routes), 20)
         for version in "TLS1.2", "TLS1.3":

@@ -7,8 +7,8 @@ from manual import reader
 class AuditPageTest(reader.PageTest):
     page = "docs/audit.md"
 
-    def test_a_put_and_the_check(self):
-        self.follow(self.below("The audit log") + self.below("Verify the log"), self.machine("m1"))
+    def test_from_top_to_bottom(self):
+        self.follow(self.commands, self.machine("m1"))
 
 
 if __name__ == "__main__":

@@ -47,20 +47,69 @@ class BackupPageTest(reader.PageTest):
         self.follow(self.below("Keep an archive"), m)
         m.do("etcdctl put /registry/secrets/a hush")
         self.await_archive(m, 2)
-        self.follow(self.below("A restore drill"), m)
+        for heading in ("A restore drill", "Rehearse the automatic restore",
+                        "Make a snapshot file from the archive"):
+            self.follow(self.below(heading), m)
         self.assert_value(m, "/registry/secrets/a", "hush", "127.0.0.1:12379")
         self.assert_value(m, "/registry/secrets/a", "hush", "127.0.0.1:22379")
         self.assertIn("revision 2", m.do("etcddutl check restored.db"))
-        self.follow(self.below("Delete old backups"), m)
 
-    def s3_settings(self):
-        """Starts S3 on the machines' bridge; returns the lines for /etc/default/etcdd."""
-        subprocess.run("ip link set lo up && ip address add 10.0.0.200/24 dev hub", shell=True,
+    def test_an_encrypted_archive_on_a_share(self):
+        m = self.machine("m1")
+        self.share_mount(m)
+        m.do("mkdir /mnt/backups && systemctl start etcdd")
+        for heading in ("Encrypt the archive", "Keep an archive on a share", "Check the archive",
+                        "Delete old backups"):
+            self.follow(self.below(heading), m)
+        self.assertIn("missing key", m.run(f"etcddutl backup verify {URL}")[1])
+
+    def test_an_archive_in_s3(self):
+        m = self.machine("m1")
+        file, *commands = self.below("Keep an archive in S3")
+        m.write("/etc/default/etcdd", self.content(file)
+                .replace("s3://BUCKET/PREFIX", self.start_s3())
+                .replace("YOUR_KEY", s3_servers.ACCESS_KEY)
+                .replace("YOUR_SECRET", s3_servers.SECRET_KEY))
+        self.follow(commands + self.below("Check the archive"), m)
+
+    def timelines(self, m: machine.Machine) -> list[str]:
+        """Their names, the oldest first."""
+        listed = json.loads(m.do(f"etcddutl backup list {URL} -w json"))
+        return sorted(one["name"] for one in listed["timelines"])
+
+    def follow_with_timeline(self, heading: str, timeline: str, m: machine.Machine) -> None:
+        for command in self.below(heading):
+            command.text = command.text.replace("TIMELINE", timeline)
+            self.follow(command, m)
+
+    def test_a_cluster_that_has_started_empty(self):
+        m = self.machine("m1")
+        self.share_mount(m)
+        m.write("/etc/default/etcdd", f"ETCD_BACKUP_URL={URL}\n")
+        m.do("systemctl start etcdd && etcdctl put greeting hello")
+        self.await_archive(m, 2)
+        m.do(f"systemctl stop etcdd && rm -r {DATA} && systemctl start etcdd")
+        m.do("etcdctl put other 1 && etcdctl put other 2")
+        self.await_archive(m, 3)
+        old, empty = self.timelines(m)
+        self.follow_with_timeline("A cluster has started empty", old, m)
+        m.do(f"systemctl stop etcdd && etcddutl backup restore {SETTINGS} --set-aside-old-data "
+             f"--timeline {old} && systemctl start etcdd")
+        self.assert_value(m, "greeting", "hello")
+        self.follow_with_timeline("Delete a timeline", empty, m)
+
+    def start_s3(self) -> str:
+        """Starts S3 on the machines' bridge; returns the URL of an archive there."""
+        subprocess.run("ip link set lo up && ip address replace 10.0.0.200/24 dev hub", shell=True,
                        check=True)
         s3 = s3_mock.S3Mock()
         self.addCleanup(s3.stop)
         self.addCleanup(relay.Relay(9000, s3.port, host="10.0.0.200").close)
-        return (f"ETCD_BACKUP_URL={s3.url()}?endpoint=http://10.0.0.200:9000&style=path\n"
+        return f"{s3.url()}?endpoint=http://10.0.0.200:9000&style=path"
+
+    def s3_settings(self):
+        """Starts S3; returns the lines for /etc/default/etcdd."""
+        return (f"ETCD_BACKUP_URL={self.start_s3()}\n"
                 f"ETCD_BACKUP_KEY_FILE={KEY_FILE}\nAWS_EC2_METADATA_DISABLED=true\n"
                 f"AWS_ACCESS_KEY_ID={s3_servers.ACCESS_KEY}\n"
                 f"AWS_SECRET_ACCESS_KEY={s3_servers.SECRET_KEY}\n")
@@ -104,6 +153,10 @@ class BackupPageTest(reader.PageTest):
         self.follow(health, machines[0])
         for m in machines:
             self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
+        self.await_archive(machines[0], 2_000_000_000)
+        accept, delete = self.below("After the restore")
+        self.follow(accept, machines[0])
+        self.follow(delete, *machines)
 
     def test_one_member_to_ten_minutes_ago(self):
         m = self.machine("m1")
@@ -116,6 +169,9 @@ class BackupPageTest(reader.PageTest):
         m.end()
         self.follow([restore, start], m)
         self.assert_value(m, "greeting", "hello")
+        self.await_archive(m, 2_000_000_000)
+        m.write("/etc/default/etcdd", f"ETCD_BACKUP_URL={URL}\n")
+        self.follow_with_timeline("Accept a loss", self.timelines(m)[-1], m)
 
     def restore_first_member(self, first, others, m):
         """Runs `first`, and writes the flags that it prints into `others`."""
@@ -174,12 +230,12 @@ class BackupPageTest(reader.PageTest):
         first = machines[0]
         first.do("etcdctl --endpoints m1:2379 snapshot save backup.db && scp backup.db m2: && "
                  "scp backup.db m3: && etcdctl --endpoints m1:2379 put greeting later")
-        stop, restore, health = self.below("Restore a snapshot on a cluster")
+        stop, restore, health, delete = self.below("Restore a snapshot on a cluster")
         self.follow(stop, *machines)
         first.do("mv backup.db whole.db && head -c 9000 whole.db >backup.db")
         self.assert_fails_and_starts_nothing(restore, first, "backup.db")
         first.do("mv whole.db backup.db")
-        self.follow([restore, health], *machines)
+        self.follow([restore, health, delete], *machines)
         for m in machines:
             self.assert_restored(first, f"{m.ip}:2379")
 

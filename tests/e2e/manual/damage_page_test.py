@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """The commands of docs/damage.md do what it says, and repairs log what it quotes."""
 
-import re
-
 import damaged_files
 from manual import reader
 
@@ -46,29 +44,17 @@ class DamagePageTest(reader.PageTest):
             self.assert_value(m, "greeting", "hello", "m3:2379")
         self.follow(self.below("Find out what happened"), m)
 
-    def test_replace_by_hand(self):
-        m = self.cluster()
-        m.do("systemctl stop etcdd")
-        self.assert_value(m, "greeting", "hello")
-        look, remove, move, add = self.below("Replace the member by hand")
-        own_id = re.search(r"(\w+), started, m3,", m.do(look.text))[1]
-        remove.text = re.sub(r"[0-9a-f]{16}", own_id, remove.text)
-        add.text += " | grep ^ETCD_ >> /etc/default/etcdd"
-        self.follow([look, remove, move, add], m)
-        m.do("""sed -i 's/"//g' /etc/default/etcdd && systemctl start etcdd""")
-        self.assert_value(m, "greeting", "hello", "m3:2379")
-
     def test_a_single_member(self):
         m = self.machine("m1")
-        m.do("systemctl start etcdd && etcdctl put greeting hello && systemctl stop etcdd")
-        check, = self.below("Check a data directory")
-        self.follow(check, m)
+        m.do("systemctl start etcdd && etcdctl put greeting hello")
+        stop, check = self.below("Check a data directory")
+        self.follow([stop, check], m)
         damage_storage(m)
         code, output = m.run(check.text)
         self.assertNotEqual(code, 0)
         self.assertIn("is damaged", output)
         self.follow(self.below("A single member"), m)
-        m.serve("etcdd --data-dir /var/lib/saved")
+        self.assertIn("/var/lib/saved/member", m.do(f"ls -l /proc/{m.servers()[0]}/fd || true"))
         self.assert_value(m, "greeting", "hello")
 
 

@@ -15,7 +15,8 @@ def flags(help_text):
 class InstallPageTest(reader.PageTest):
     page = "docs/install.md"
     not_run = {"make tarball": "tarball_build_test does it", "make dist": "it builds all for arm64",
-               "make package": _PACKAGES, "apt install": _PACKAGES,
+               "make package": _PACKAGES, "apt ": _PACKAGES, "etcdctl put": _PACKAGES,
+               "systemctl ": "tests/guests runs it",
                "packaging/in_debian.sh": "it builds everything anew",
                "make install": "install_test does it", "systemd-sysusers": _PACKAGES,
                "make image": "image_test does it", "docker run": "image_test does it"}

@@ -12,7 +12,6 @@ import tempfile
 import yaml
 
 import certificates
-import member
 import registry
 from manual import machine, page, reader
 
@@ -51,9 +50,8 @@ class NodesTest(reader.PageTest):
     def fill_registry(self, node):
         programs = self.programs()
         images = {**self.etcd_images(),
-                  # The image has Debian's etcdctl.
                   self.image: {"etcd": programs["etcdd"], "etcddutl": programs["etcddutl"],
-                               "etcdctl": member.installed("etcdctl") or programs["etcdctl"]},
+                               "etcdctl": programs["etcdctl"]},
                   "other": {"sleep": shutil.which("sleep")}}
         for image, content in images.items():
             for name, path in content.items():
@@ -82,7 +80,7 @@ class NodesTest(reader.PageTest):
 
     def change_to_etcdd(self):
         for node in self.nodes:
-            self.follow(self.below("Migrate to etcdd")[:-1], node)
+            self.follow(self.below("Migrate to etcdd"), node)
         self.await_all("first", "etcdd")
 
 
@@ -106,7 +104,8 @@ class FromEtcd370Test(NodesTest):
 
 class KubernetesPageTest(NodesTest):
     not_run = {"make image": "image_test runs the image", "docker ": "needs a registry",
-               **dict.fromkeys(("etcdctl alarm list", "crictl pull registry.", "sed 's|/etcd:",
+               "- op: add": "tests/guests/kubernetes gives it to kubeadm",
+               **dict.fromkeys(("etcdctl alarm list", "crictl pull registry.", "edit_pod 's|/etcd:",
                                 "etcdctl endpoint status"), "FromEtcd370Test runs it")}
     etcd_release = "3.6.4"
 
@@ -116,6 +115,9 @@ class KubernetesPageTest(NodesTest):
 
     def test_there_and_back_member_by_member(self):
         self.change_to_etcdd()
+        self.follow(self.below("Tell kubeadm")[1:], self.nodes[0])
+        self.nodes[0].do("ln -s /run/registry/$image{,.1} && image=$image.1")
+        self.follow(self.below("Upgrade etcdd"), self.nodes[0])
         replace = self.below("Replace a member")
         self.follow(replace, self.nodes[0])
         self.await_all("first", "etcdd")
@@ -145,9 +147,7 @@ class KubernetesPageTest(NodesTest):
         shared = tempfile.mkdtemp(dir=machine.scratch())
         for node in self.nodes:
             node.do(f"mkdir $archive && mount -n --bind {shared} $archive")
-            node.do("old=$(crictl ps -q --name etcd)")
             self.follow(edit, node)
-            node.do("while [ -e /proc/$old ]; do sleep 0.1; done")
             self.await_all("first")
         pod = yaml.safe_load(first.do("cat manifests/etcd.yaml"))["spec"]
         mount, volume = pod["containers"][0]["volumeMounts"][0], pod["volumes"][0]
@@ -183,7 +183,7 @@ class KubernetesPageTest(NodesTest):
     def test_final_change_restore_and_back_by_a_backup(self):
         first = self.nodes[0]
         self.change_to_etcdd()
-        self.follow([self.below("Migrate to etcdd")[-1], *self.below("Back up")], first)
+        self.follow([*self.below("Finish the migration"), *self.below("Back up")], first)
         for node in self.nodes[1:]:
             shutil.copy(first.path("/var/lib/etcd-backup.db"), node.path("/var/lib"))
         restore = self.below("Restore")
@@ -196,7 +196,7 @@ class KubernetesPageTest(NodesTest):
             self.assertRegex(first.do(f"etcdctl get {KEY} -w json"), r'"revision":1\d{9},')
             machine.until("all pods", lambda: len(first.do("crictl ps -q --name .").split()) == 4)
 
-        local = yaml.safe_load(self.content(*self.below("Tell kubeadm")))["etcd"]["local"]
+        local = yaml.safe_load(self.content(self.below("Tell kubeadm")[0]))["etcd"]["local"]
         self.assertEqual(f"{local['imageRepository']}/etcd:{local['imageTag']}", self.image)
 
 

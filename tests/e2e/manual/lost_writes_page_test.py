@@ -25,7 +25,8 @@ class LostWritesPageTest(reader.PageTest):
         m.serve(f"etcdd --backup-url {URL}")
         m.do("etcdctl put /stock 5")
         await_archive(2000000001)
-        for heading in "List them", "Read an old member's disk", "Put them back":
+        for heading in ("List them", "Read an old member's disk", "Put them back",
+                        "Accept the loss of the rest"):
             self.follow(self.below(heading), m)
         self.assert_value(m, "/orders/17", "paid")
         self.assert_value(m, "/stock", "5")

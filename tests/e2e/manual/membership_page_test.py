@@ -24,7 +24,7 @@ class MembershipPageTest(reader.PageTest):
         m = self.clone()
         m.serve("make cluster")
         m.insist("etcdctl put k v")
-        self.follow(self.below("Membership") + self.below("Add a member"), m)
+        self.follow(self.below("Before you start") + self.below("Add a member"), m)
         self.await_members(m, FOUR)
         remove, delete = self.below("Remove a member")
         self.follow(remove, m)
@@ -54,6 +54,19 @@ class MembershipPageTest(reader.PageTest):
         self.follow(recover, m)
         self.await_members(m, {"etcdd1": "false"})
         self.assert_value(m, "k", "v")
+
+    def test_under_systemd(self):
+        m1, m2, m3 = machines = self.three()
+        self.start_services(machines)
+        m3.do("export ETCDCTL_ENDPOINTS=m1:2379,m2:2379")
+        _, _, define_member_id, _ = self.below("Before you start")
+        self.follow([define_member_id, *self.below("Replace a member that runs under systemd")], m3)
+        self.assert_value(m3, "greeting", "hello", "m3:2379")
+
+        for m in m2, m3:
+            m.end(by=signal.SIGKILL)
+        self.follow(self.below("Force a cluster under systemd"), m1)
+        self.assert_value(m1, "greeting", "hello", "m1:2379")
 
 
 if __name__ == "__main__":

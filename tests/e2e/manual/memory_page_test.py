@@ -8,7 +8,7 @@ from manual import reader
 
 class MemoryPageTest(reader.PageTest):
     page = "docs/memory.md"
-    not_run = {"sudo systemctl set-property": "needs systemd; memory_test lowers a group's limit"}
+    not_run = dict.fromkeys(["echo", "until", "systemctl"], "needs systemd; tests/guests runs it")
 
     def test_the_page(self):
         m = self.machine("m1")
@@ -18,7 +18,6 @@ class MemoryPageTest(reader.PageTest):
         self.assert_logged([line], log)
         m.do("etcdctl put k v")
         self.follow(self.below("See what uses the memory"), m)
-        self.follow(self.below("Change the limit of a running member")[1], m)
         self.follow(self.below("Free memory for keys"), m)
         self.assertIn("has been compacted", m.run("etcdctl get k --rev 1")[1])
 

@@ -47,6 +47,7 @@ class MigrationPageTest(reader.PageTest):
         script, = self.below("Under systemd")
         for m in machines:
             m.write("switch-to-etcdd", self.content(script), 0o755)
+        machines[0].do("mkdir /var/lib/etcdd")  # as the package does
         desk = self.machine("desk")
         self.await_step(machines[0], "3 of 3 members run etcd.")
         self.follow(self.below("Migrate all members with one command"), desk)
@@ -58,17 +59,20 @@ class MigrationPageTest(reader.PageTest):
         m = self.machine("m1")
         m.serve("etcd")
         m.do("etcdctl put greeting hello")
-        before, start, after, convert = self.below("Offline migration")
+        before, start, after = self.below("Offline migration")
+        convert, = self.below("Leave etcd's directory untouched")
         self.follow(before, m)
         old_hash = re.search(r", \d+", m.do(before.text))[0]
         m.end()
         self.follow([convert, start, after], m)
         self.assertIn(old_hash, m.do(after.text))
-        m.do("etcdctl put greeting later && etcdctl snapshot save backup.db")
-        for heading, value in (("Roll back with a snapshot", "later"),
-                               ("Roll back to etcd's old files", "hello")):
+        m.do("etcdctl put greeting later")
+        save, *restore = self.below("Roll back with a snapshot")
+        self.follow(save, m)
+        for commands, value in ((restore, "later"),
+                                (self.below("Roll back to etcd's old files"), "hello")):
             m.end()
-            self.follow(self.below(heading), m)
+            self.follow(commands, m)
             self.assert_value(m, "greeting", value)
         m.end()
         m.serve("etcdd --data-dir new.etcd")

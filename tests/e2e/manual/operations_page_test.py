@@ -14,12 +14,19 @@ class OperationsPageTest(reader.PageTest):
         machine.until("a full database", lambda: "space exceeded" in m.run(put)[1])
         self.follow(self.below("A full database"), m)
 
+    def test_a_healthy_member(self):
+        m = self.machine("m1")
+        self.follow(self.below("Compact the history automatically"), m)
+        m.do("etcdctl put k v")
+        for heading in "Disk space", "A client that floods the cluster", "A slow disk":
+            self.follow(self.below(heading), m)
+
     def test_inspect_files(self):
         m = self.machine("m1")
         m.serve("etcdd")
         m.do("etcdctl put k v && etcdctl snapshot save backup.db")
         m.end()
-        self.follow(self.below("Inspect a member's files"), m)
+        self.follow(self.below("Inspect a member's files") + self.below("Tab completion"), m)
         self.assertIn("etcddutl", m.do("complete -p etcddutl"))
 
 

@@ -13,7 +13,8 @@ class ReadmeTest(reader.PageTest):
 
     def test_one_member(self):
         m = self.clone()
-        run, _, put, get, watch = self.below("Run it")
+        run, _ = self.below("Run it")
+        put, get, watch = self.below("Use it")
         self.follow([run, put, get], m)
         seen = m.start(watch.text)
         watch.used = True
@@ -23,6 +24,12 @@ class ReadmeTest(reader.PageTest):
     def test_the_installation_is_the_one_that_the_install_page_tests(self):
         tested = [command.text for command in page.parse(page.read("docs/install.md"))]
         for command in self.below("Install"):
+            self.assertIn(command.text, tested)
+            command.used = True
+
+    def test_three_machines_get_the_commands_that_the_cluster_page_tests(self):
+        tested = [command.text for command in page.parse(page.read("docs/tls-cluster.md"))]
+        for command in self.below("Three machines"):
             self.assertIn(command.text, tested)
             command.used = True
 

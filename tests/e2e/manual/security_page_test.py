@@ -7,8 +7,76 @@ from manual import reader
 class SecurityPageTest(reader.PageTest):
     page = "docs/security.md"
 
-    def test_tls(self):
+    def cluster_from_init(self):
+        """The workstation, with the administrator's variables, and the members' machines."""
+        desk, machines = self.machine("desk"), self.three()
+        desk.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 && touch etcdd.deb")
+        for m in machines:
+            desk.do(f"scp -r cluster/{m.name} etcdd.deb {m.name}:")
+            m.do(f"sh {m.name}/install.sh etcdd.deb")
+        desk.do("etcddutl init client app && . cluster/admin/etcdctl.env")
+        desk.insist("etcdctl put greeting hello")
+        desk.insist("etcdctl endpoint health")
+        return desk, machines
+
+    def test_rotate_the_peer_secret(self):
+        desk, machines = self.cluster_from_init()
+        old = desk.do("cat cluster/m1/peer.secret")
+        self.follow(self.below("Rotate the peer secret"), desk)
+        for m in machines:
+            installed = m.do("cat /etc/etcdd/peer.secret")
+            self.assertNotIn(old.strip(), installed)
+            self.assertEqual(installed, desk.do(f"cat cluster/{m.name}/peer.secret"))
+            self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
+
+    def test_move_to_a_peer_secret(self):
+        machines = self.three()
+        self.start_services(machines)
+        generate, copy, _, install = self.below("TLS between members")
+        self.follow([generate, copy], machines[0])
+        self.follow([install, *self.below("Move a running cluster to a peer secret")], *machines)
+        for m in machines:
+            self.assert_value(m, "greeting", "hello")
+            for scheme in "http", "https":
+                self.assertNotEqual(m.run(f"curl -skf {scheme}://{m.ip}:2380/version")[0], 0)
+
+    def test_renewal(self):
         m = self.machine("m1")
+        reader.give_certificates(m, "/etc/etcdd")
+        m.serve("etcdd --cert-file /etc/etcdd/server.crt --key-file /etc/etcdd/server.key "
+                "--listen-client-urls https://10.0.0.1:2379 "
+                "--advertise-client-urls https://10.0.0.1:2379")
+        reader.give_certificates(m, ".")
+        self.follow(self.below("Renewal"), m)
+        m.insist("curl -sf --cacert ca.crt https://10.0.0.1:2379/version")
+
+    def test_rotate_the_ca(self):
+        desk, _ = self.cluster_from_init()
+        as_app = ("curl -sf --cacert cluster/admin/ca.crt --cert cluster/app/client.crt "
+                  "--key cluster/app/client.key https://10.0.0.1:2379/version")
+        desk.do(as_app)
+        for command in self.below("Rotate the CA"):
+            self.follow(command, desk)
+            desk.insist("etcdctl endpoint health")
+        desk.insist(f"! {as_app}")
+        desk.do("rm -r cluster/app && etcddutl init client app && etcddutl init renew")
+        desk.do(as_app)
+
+    def test_revocation(self):
+        desk, _ = self.cluster_from_init()
+        commands = self.below("Revocation")
+        desk.insist(commands[-1].text)
+        self.follow(commands, desk)
+        self.assert_value(desk, "greeting", "hello")
+
+    def test_the_root_password_from_a_file(self):
+        m = self.machine("m1")
+        self.follow(self.below("Set the root password at startup"), m)
+        self.follow(self.below("If the member warns `the secret includes`"), m)
+        m.do("etcdctl --user root:secret user list")
+
+    def test_tls(self):
+        m, _, _ = self.three()
         reader.give_certificates(m, ".")
         open_server, put, *closed = self.below("TLS for clients")
         self.follow([open_server, put], m)
@@ -39,12 +107,12 @@ class SecurityPageTest(reader.PageTest):
     def test_users_and_signed_tokens(self):
         m = self.machine("m1")
         m.serve("etcdd")
-        *users, keys, server = self.below("Users, roles and permissions")
-        self.follow([*users, keys], m)
+        self.follow(self.below("Users, roles and permissions"), m)
+        self.follow(self.below("Log in with a certificate") + self.below("Rotate a password"), m)
         m.end()
-        self.follow(server, m)
+        self.follow(self.below("Keep logins across restarts"), m)
         login = m.do("""curl -s 127.0.0.1:2379/v3/auth/authenticate \\
-                     -d '{"name": "alice", "password": "secret"}'""")
+                     -d '{"name": "alice2", "password": "secret"}'""")
         self.assertIn('"token":"eyJ', login)
 
 

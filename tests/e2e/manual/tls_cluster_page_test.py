@@ -113,13 +113,19 @@ class TlsClusterPageTest(reader.PageTest):
         m.do("printf $$ >/run/etcd.pid")  # the stand-in for systemctl then sees a running etcd
         self.assert_refused(m, install, "etcd runs on this machine")
         m.do("rm /run/etcd.pid && etcddutl init m1=10.0.0.1 --dir odd --backup-url file:///a%20b")
-        self.assert_refused(m, "sh odd/m1/install.sh etcdd_1.deb", "systemd would misread")
+        self.assert_refused(m, "sh odd/m1/install.sh etcdd_1.deb", "cannot write to /a b.")
+        m.do("etcddutl init m1=10.0.0.1 --dir hidden --backup-url file:///home/backup")
+        self.assert_refused(m, "sh hidden/m1/install.sh etcdd_1.deb", "the service's sandbox")
         self.assert_refused(m, install, "cannot write to /mnt/etcd")
         self.assertFalse(m.path("/etc/etcdd").exists())
 
-        m.do("install -d -o etcdd /mnt/etcd && " + install)
-        self.assertIn('ReadWritePaths="-/mnt/etcd"',
-                      m.do("cat /etc/systemd/system/etcdd.service.d/*.conf"))
+        m.do("install -d -o etcdd /mnt/etcd")
+        m.serve("etcdd")
+        self.assert_refused(m, install, "another program listens on port 2379")
+        m.end()
+        m.do(install + " && systemctl stop etcdd")
+        self.assertIn("was stopped, and stays so", m.do(install))
+        self.assertEqual(m.servers(), [])
         m.do("echo ETCD_LOG_LEVEL=warn >>/etc/default/etcdd")
         m.do("etcddutl init m1=10.0.0.1 --dir other")
         installed = "sha256sum /etc/default/etcdd /etc/etcdd/*"

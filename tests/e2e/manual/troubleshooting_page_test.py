@@ -14,6 +14,7 @@ class TroubleshootingPageTest(reader.PageTest):
             m.do("systemctl stop etcdd")
         self.follow(self.below("Troubleshooting"), first)
         self.follow(self.below("The cluster is slow"), first)
+        self.follow(self.below("The disk is full"), first)
 
     def test_the_database_is_full(self):
         m = self.machine("m1")

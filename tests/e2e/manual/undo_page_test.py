@@ -28,10 +28,17 @@ class UndoPageTest(reader.PageTest):
         machine.until(f"the archive has revision {revision}", has_it)
 
     def test_keys_under_a_prefix(self):
-        *before, undo = self.below("Keys under a prefix")
-        self.follow(before, self.m)
+        self.follow(self.below("Keys under a prefix"), self.m)
+        self.assert_value(self.m, "/app/password", "hush")
+
+    def test_from_the_archive(self):
+        self.m.do("etcdctl put /app/password hush")
+        self.await_archive(2)
+        look, undo = self.below("Undo from the archive")
+        look.text = look.text.replace("-10m", self.m.do("date -u +%FT%T.%NZ").strip())
+        self.m.do("etcdctl del --prefix /app/ && etcdctl compact 3")
         self.await_archive(3)
-        self.follow(undo, self.m)
+        self.follow([look, undo], self.m)
         self.assert_value(self.m, "/app/password", "hush")
 
     def test_a_namespace(self):

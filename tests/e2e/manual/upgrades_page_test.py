@@ -18,6 +18,7 @@ class UpgradesPageTest(reader.PageTest):
             self.follow(self.below("Upgrade a cluster"), m)
             self.follow(self.below("Versions"), m)
             self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
+        self.follow(self.below("The feature level"), m)
 
     def test_downgrade(self):
         m = self.machine("m1")

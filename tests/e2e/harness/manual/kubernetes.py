@@ -85,6 +85,8 @@ def crictl(verb, *words):
     if verb == "pull":
         _pull(*words)
         return
+    if verb == "stop":
+        return  # this kubelet stops every pod that has no manifest
     assert (verb, *words[:-1]) == ("ps", "-q", "--name")
     for name, pid in json.loads(_RUNNING.read_text()).items():
         if re.search(words[-1], name):

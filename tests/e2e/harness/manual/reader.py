@@ -17,12 +17,17 @@ from manual import machine, page
 _SERVER = re.compile(r"(?:^|; |^(?:ETCD_\w+=\S+ )+)etcdd?(?: (?!--version)|$)|^make (run|cluster)")
 _ONLY_LOOKS = re.compile(r"endpoint (health|status)|member list$|alarm list|^curl |^journalctl "
                          r"|^(etcddutl )?migrate(?!.*--(run|finish))|^etcddutl backup list"
-                         r"|^etcddutl doctor$|^etcdctl member list +#")
+                         r"|^etcddutl doctor$|^etcdctl member list +#|^systemctl status ")
 # Within five seconds of the last change; before the member that is asked has heard of it; before a
 # learner has caught up; a doubt of migrate-cluster that passes.
 _TOO_EARLY = ("unhealthy cluster", "member ID is not provided", "in sync with leader",
               "ask again", "Ask again")
 PEERS = ",".join(f"m{n}=http://10.0.0.{n}:2380" for n in (1, 2, 3))
+
+
+def may_repeat(command, output):
+    """Whether a person would type the command again after this output."""
+    return _ONLY_LOOKS.search(command) or any(early in output for early in _TOO_EARLY)
 
 
 @functools.cache
@@ -137,8 +142,7 @@ class PageTest(unittest.TestCase):
         while True:
             code, output = m.run(text)
             fault = command.fault(code, output, may_fail)
-            repeatable = _ONLY_LOOKS.search(text) or any(early in output for early in _TOO_EARLY)
-            if not fault or not repeatable or over():
+            if not fault or not may_repeat(text, output) or over():
                 break
             time.sleep(0.25)
         if os.environ.get("TRACE"):

@@ -28,6 +28,9 @@ class Service:
     def runs(self):
         return self._pid_file.exists() and os.path.exists(f"/proc/{self._pid_file.read_text()}")
 
+    def pid(self):
+        return self._pid_file.read_text() if self.runs() else "0"
+
     def start(self, block):
         if not self.runs():
             self._spawn()
@@ -67,10 +70,17 @@ def systemctl(verb, *words):
         return
     *options, name = words
     if verb == "is-active":
+        print("active" if Service(name).runs() else "inactive")
         sys.exit(0 if Service(name).runs() else 3)
+    if verb == "is-enabled":  # these machines never boot
+        sys.exit(1)
+    if verb == "show":
+        properties = {"Id": f"{name}.service", "MainPID": Service(name).pid()}
+        print(properties[options[-1]])
+        return
     if options == ["--now"]:
         verb, options = {"enable": "start", "disable": "stop"}[verb], []
-    if verb in ("cat", "enable"):  # a service counts as installed once it has run
+    if verb in ("cat", "enable"):  # a service counts as installed once it has a journal
         sys.exit(0 if Service(name).journal.exists() else f"no unit {name}")
     assert verb in ("start", "stop", "restart") and options in ([], ["--no-block"])
     if name == "kubelet":  # its restart leaves the pods alone
@@ -107,7 +117,7 @@ def apt_get(*words):
     *options, package = words
     assert options == ["install", "--yes", "-o", "Dpkg::Options::=--force-confold"]
     assert "/" in package and os.path.isfile(package)
-    systemctl("start", "--no-block", "etcdd")
+    Service("etcdd").journal.touch()
 
 
 def _shell_of(host):

@@ -20,6 +20,7 @@ unpack() {
 }
 
 build() {
+  echo "build_released.sh: $packed is missing or does not run; building $commit from git" >&2
   if ! git -C "$root" cat-file -e "$commit^{commit}" 2>/dev/null; then
     echo "build_released.sh: this clone lacks $commit; run 'git fetch --unshallow'" >&2
     exit 1
@@ -27,6 +28,8 @@ build() {
   rm -rf "$folder/source"
   mkdir "$folder/source"
   git -C "$root" archive "$commit" | tar -x -C "$folder/source"
+  # Releases after 1.1.0 download their libraries.
+  [ ! -f "$folder/source/packaging/libraries.py" ] || make -C "$folder/source" deps >&2
   # A newer compiler warns of more than that release knew.
   (cd "$folder/source" && cmake --preset release -DCMAKE_CXX_FLAGS=-w &&
     cmake --build --preset release --target etcdd -j "$(nproc)") >&2

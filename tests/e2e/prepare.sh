@@ -19,7 +19,8 @@ image() {
     --file "$root/docker/Dockerfile" --tag etcdd-runtime "$root"
 }
 
-for commit in 7bcdc80 6f185a9 d82ae20 a89db85f af3e69cc; do
+mapfile -t commits <testdata/released_commits.txt
+for commit in "${commits[@]}"; do
   ./build_released.sh "$commit"
 done
 # One after the other: each finds the packages that it shares with the others in Go's cache.

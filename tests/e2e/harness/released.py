@@ -5,7 +5,8 @@ import pathlib
 import subprocess
 
 _E2E = pathlib.Path(__file__).resolve().parents[1]
-COMMITS = ("7bcdc80", "6f185a9", "d82ae20", "a89db85f", "af3e69cc")
+# The oldest comes first. `make new-release` appends to the file.
+COMMITS = tuple((_E2E / "testdata/released_commits.txt").read_text("utf-8").split())
 
 
 @functools.cache

@@ -41,7 +41,7 @@ FUZZ_SECONDS ?= 300
 FUZZ_TARGETS ?=
 # Runs ctest, and ends with what passed, failed and was skipped.
 REPORT = python3 -B tests/report/report.py
-NOT_SHORT = long|docker|slow|ecosystem|mutation
+NOT_SHORT = long|docker|slow|ecosystem|mutation|guests
 # The plugin of today or the program of Debian 12, whichever is there.
 COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || \
             echo docker-compose) -f docker/compose.yaml
@@ -67,7 +67,8 @@ endef
 .PHONY: lint test-unit test-long test-ecosystem deps deps-test build release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz
 .PHONY: compile-commands compile-alone sanitize-build deps-go test-outside-ci test-in-arm64
-.PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64
+.PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64 test-guests
+.PHONY: new-release release-files release-files-in-container github-draft lint-workflows
 
 help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
@@ -84,11 +85,14 @@ help:
 	@echo 'make image     the container image etcdd:$(VERSION)'
 	@echo 'make lint      the usual linters on newer files'
 	@echo 'make compile-commands  compile_commands.json with every source, for clangd'
-	@echo 'make test-outside-ci  hours: test-slow, test-ecosystem, mutation, test-dist, arm64'
+	@echo 'make test-guests  the packages and tarballs in virtual machines (tests/guests/README.md)'
+	@echo 'make test-outside-ci  hours: slow tests, ecosystem, mutation, arm64, tarballs, guests'
 	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
 	@echo 'make sanitize  the fast tests under ASan and UBSan, real members under TSan'
 	@echo 'make fuzz      each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
 	@echo 'make format    format the sources'
+	@echo 'make release-files  all files that a release publishes, in build/publish; needs Docker'
+	@echo 'make new-release NEW_VERSION=X.Y.Z  hours: test, build and tag a release; never pushes'
 
 deps:
 	$(call install_missing,$(PACKAGES))
@@ -215,15 +219,49 @@ test-tarball-arm64:
 	$(call install_missing,binutils libc6-arm64-cross libgcc-s1-arm64-cross openssl python3 qemu-user)
 	ETCDD_TARBALL=build/etcdd-v$(VERSION)-linux-arm64.tar.gz tests/e2e/run.py tarball_test
 
-# On other systems than Debian, the Dockerfile builds the tarball.
+# build_image(tarball, more options): without a tarball, the Dockerfile builds one.
+build_image = base=$$(docker/base-image.sh) && docker build --build-arg BASE_IMAGE="$$base" \
+  $(if $(1),--build-arg TARBALL=$$(echo $(1))) $(2) \
+  --build-arg JOBS=$(JOBS) --build-arg ETCDD_SOURCE_STAMP="$$(packaging/version.sh)" \
+  --build-arg ETCDD_DEBIAN_MIRROR --build-arg ETCDD_DEBIAN_SECURITY_MIRROR \
+  --label org.opencontainers.image.version=$(BUILD_VERSION) \
+  -f docker/Dockerfile -t etcdd:$(VERSION) -t etcdd:latest .
+
 image: $(if $(ON_DEBIAN),bundle)
 	$(if $(ON_DEBIAN),rm -rf build/image && packaging/tarball.py build/image $(BUNDLE))
-	base=$$(docker/base-image.sh) && docker build --build-arg BASE_IMAGE="$$base" \
-	  $(if $(ON_DEBIAN),--build-arg TARBALL=$$(echo build/image/*.tar.gz)) \
-	  --build-arg JOBS=$(JOBS) --build-arg ETCDD_SOURCE_STAMP="$$(packaging/version.sh)" \
-	  --build-arg ETCDD_DEBIAN_MIRROR --build-arg ETCDD_DEBIAN_SECURITY_MIRROR \
-	  --label org.opencontainers.image.version=$(BUILD_VERSION) \
-	  -f docker/Dockerfile -t etcdd:$(VERSION) -t etcdd:latest .
+	$(call build_image,$(if $(ON_DEBIAN),build/image/*.tar.gz))
+
+new-release:
+	python3 -B packaging/new_release.py $(NEW_VERSION)
+
+# It uses containers on Debian too, so that a maintainer and GitHub build with the same tools.
+# Docker's cache could hold packages without their security updates.
+release-files:
+	@[ "$$(uname -m)" = x86_64 ] || { echo 'make release-files needs amd64'; exit 1; }
+	@[ -z "$$RELEASE_TAG" ] || [ "$$RELEASE_TAG" = v$(BUILD_VERSION) ] || \
+	  { echo "the tag is $$RELEASE_TAG, but the sources have version $(BUILD_VERSION)"; exit 1; }
+	rm -rf build/image build/publish build/bookworm/packages build/bookworm/publish
+	$(IN_CONTAINER) bundle-arm64
+	$(IN_CONTAINER) release-files-in-container
+	mv build/bookworm/publish build/
+	install -D -m 644 -t build/image build/publish/etcdd-v$(VERSION)-linux-amd64.tar.gz
+	$(call build_image,build/image/*.tar.gz,--no-cache)
+	docker run --rm etcdd:$(VERSION) etcdd --version | grep -Fx 'etcdd Version: $(BUILD_VERSION)'
+	docker save --output build/publish/etcdd-v$(VERSION)-image-amd64.tar etcdd:$(VERSION)
+	gzip --no-name build/publish/*.tar
+	git archive --prefix=etcdd-v$(VERSION)/ -o build/publish/etcdd-v$(VERSION)-sources.tar.gz HEAD
+	cd build/publish && chmod a+r etcd* && sha256sum etcd* >SHA256SUMS
+
+release-files-in-container: bundle package
+	packaging/tarball.py build/publish $(BUNDLE) build/arm64/bundle
+	python3 -B packaging/release_files.py build/publish build/packages/*.deb
+
+# Uploads the results of release-files. The notes are this version's part of the changelog.
+github-draft:
+	cd build/publish && sha256sum --check --quiet SHA256SUMS
+	awk '/^## / { wanted = $$2 == "$(VERSION)"; next } wanted' CHANGELOG.md | \
+	  gh release create v$(VERSION) --draft --verify-tag --title 'etcdd $(VERSION)' \
+	    --notes-file - build/publish/*
 
 compose: image
 	$(COMPOSE) up -d
@@ -249,8 +287,11 @@ compile-commands: deps
 	ln -sf build/editor/compile_commands.json .
 
 # clang-format, clang-tidy, shellcheck, flake8, tsc and eslint on files that are new since 7bcdc80.
-lint: deps-test compile-commands
+lint: deps-test compile-commands lint-workflows
 	python3 -B tests/tidy/lint.py
+
+lint-workflows: deps-go
+	cd tests/tidy/actionlint && ../../go.sh tool actionlint
 
 # `lint` does this only for the sources that have changed since the last release.
 compile-alone: deps-test compile-commands
@@ -259,7 +300,7 @@ compile-alone: deps-test compile-commands
 # The tests that .ci/run leaves out. A part that fails does not stop the others.
 test-outside-ci: build
 	$(MAKE) --no-print-directory --keep-going -j1 test-slow test-ecosystem mutation test-in-arm64 \
-	  test-dist compile-alone
+	  test-dist test-guests compile-alone
 
 # The long forms of tests, and tests that depend on the machine's speed.
 test-slow: build deps-go
@@ -268,6 +309,11 @@ test-slow: build deps-go
 # More programs that people run on etcd; installs them.
 test-ecosystem: build deps-go
 	@$(REPORT) release '-L ecosystem'
+
+# Virtual machines, one test at a time. The arm64 test reads its tarball from build/dist.
+test-guests: build package dist deps-go
+	$(call install_missing,$(call listed,packages-guests.txt))
+	@$(REPORT) release '-j 1 -L guests'
 
 # Breaks raft/ rule by rule: would its tests notice?
 mutation: deps-test

@@ -20,11 +20,13 @@ mkdir -p "$root/build/$release"
 volumes=(--volume "$root:/src/etcdd:ro" --volume "$root/build/$release:/src/etcdd/build")
 # Samples that some tests read.
 [ ! -d "$root/../shared" ] || volumes+=(--volume "$root/../shared:/src/shared:ro")
+# More options for `docker run`.
+read -ra options <<<"${ETCDD_DOCKER_OPTIONS:-}"
 
 # SELinux would deny the container the sources. Their owner, as the container sees it, is the right
 # owner of the results under rootless Docker too.
 exec docker run --rm --init --security-opt label=disable "${volumes[@]}" --workdir /src/etcdd \
-  --env CCACHE_DIR=/src/etcdd/build/ccache --env DEBIAN_FRONTEND=noninteractive \
+  "${options[@]}" --env CCACHE_DIR=/src/etcdd/build/ccache --env DEBIAN_FRONTEND=noninteractive \
   --env ETCDD_SOURCE_STAMP="$("$root/packaging/version.sh")" \
   --env ETCDD_DEBIAN_MIRROR --env ETCDD_DEBIAN_SECURITY_MIRROR \
   --env GOPROXY --env GOSUMDB --env TINI_KILL_PROCESS_GROUP=1 "$image" sh -ec '

@@ -263,10 +263,7 @@ class Workshop:
         return failed[0] if failed else (running or ["start"])[-1]
 
     def first_catch(self, binary, number=0):
-        conformance = os.environ.get("ETCDD_RAFT_CONFORMANCE",
-                                     str(ROOT.parent / "shared" / "raft-conformance"))
-        environment = {"ETCDD_RAFT_CONFORMANCE": conformance, "ETCDD_RAFT_SEEDS": CLUSTER_SEEDS,
-                       "ETCDD_MUTANT": str(number)}
+        environment = {"ETCDD_RAFT_SEEDS": CLUSTER_SEEDS, "ETCDD_MUTANT": str(number)}
         return (self.test("-RandomCluster*:*Script*", environment, binary)
                 or self.test("*Script*", environment, binary)
                 or self.test("RandomCluster*", environment, binary))

@@ -1,0 +1,35 @@
+name: Test
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+  workflow_call:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      # On Ubuntu, make runs this in a Debian 12 container. With CI=true, an unexpected skip fails
+      # the run, so the container needs the right to mount file systems and to create namespaces.
+      - run: make test WERROR=ON
+        env:
+          ETCDD_DOCKER_OPTIONS: --privileged --env CI=true
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: failures-${{ github.run_attempt }}
+          path: build/bookworm/failures
+          if-no-files-found: ignore
+          retention-days: 7

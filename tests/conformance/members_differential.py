@@ -27,6 +27,7 @@ FIRST = ["m0", "m1", "m2"]
 # Members that have just met refuse changes (CLUS-021).
 _ACQUAINTED_SECONDS = 5.5
 _UNKNOWN_ID = 123
+_TRIES_ON_ETCD = 3
 # A second addition of a URL within one second gets the same id in etcd, and is refused for that; in
 # etcdd always for the URL.
 _SAME_ADDITION = {"etcdserver: member ID already exist", "etcdserver: Peer URLs already exists"}
@@ -43,6 +44,7 @@ class Side:
         places = [{"scratch_in": members.folder_of_memory()}] * 3
         self.cluster = member.Cluster(3, kind=kind, places=places).start()
         self.clients = dict(zip(FIRST, (wire.Client(m.endpoint) for m in self.cluster.members)))
+        self._tries = _TRIES_ON_ETCD if kind is member.StockEtcd else 1
         self.names = {_UNKNOWN_ID: "unknown"}  # of ids
         self.ids = {"unknown": _UNKNOWN_ID}
         self.urls = {m.peer_url: f"http://{name}" for name, m in zip(FIRST, self.cluster.members)}
@@ -80,6 +82,16 @@ class Side:
                 raise Mismatch(f"{leader} leads, and not {name}")
             self.clients[leader].call("MoveLeader", rpc.MoveLeaderRequest(targetID=self.ids[name]))
             self.take_office()
+
+    def change(self, to, name, request):
+        """Sends a membership change. Only etcd gets another try after a timeout."""
+        for _ in range(self._tries):
+            answer = self.clients[to].call(name, self.request(request))
+            if not member.StockEtcd.may_have_dropped_change(answer.text):
+                break
+        if answer.ok:
+            self.settle(answer.reply)
+        return answer
 
     def settle(self, reply):
         """Waits until every member lists what this reply to a change does: lists are local."""
@@ -183,13 +195,9 @@ class Run:
     def ask(self, to, name, request):
         """Sends it to that member of both clusters; the answers must be equal. Returns them."""
         def on(side):
+            if name.startswith("Member") and name != "MemberList":
+                return side.change(to, name, request)
             answer = side.clients[to].call(name, side.request(request))
-            is_change = name.startswith("Member") and name != "MemberList"
-            # etcd's leader drops a change that comes just after another one, and gives no answer.
-            if is_change and side is self._sides[0] and answer.code == "DeadlineExceeded":
-                answer = side.clients[to].call(name, side.request(request))
-            if is_change and answer.ok:
-                side.settle(answer.reply)
             if name == "MoveLeader" and answer.ok:
                 side.take_office()
             return answer
@@ -284,8 +292,7 @@ class Run:
             # A new leader has yet to hear how far this one is.
             def wait(side):
                 over = member.deadline()
-                while not over() and "in sync" in side.clients[asked].call(
-                        "MemberPromote", side.request(request)).text:
+                while not over() and "in sync" in side.change(asked, "MemberPromote", request).text:
                     time.sleep(0.01)
             self.on_both(wait)
         self.ask(asked, "MemberPromote", request)
@@ -341,9 +348,9 @@ def promote(side, request):
     """The leader may hear a moment late that the learner has everything."""
     over = member.deadline()
     while True:
-        answer = side.clients["m1"].call("MemberPromote", side.request(request))
+        answer = side.change("m1", "MemberPromote", request)
         if answer.ok:
-            return side.settle(answer.reply)
+            return
         if "in sync with leader" not in answer.text or over():
             raise Mismatch(f"a learner is not promoted: {answer.code} {answer.text}")
         time.sleep(0.05)

@@ -163,7 +163,8 @@ class EtcdctlMatrixTest(case.ProcessesTest):
         self.same([RootScript(side.member, side.ctl(*_ROOT)) for side in sides])
         clusters = [self.cluster(3, kind=kind).start()
                     for kind in (member.StockEtcd, member.Member)]
-        self.same([ClusterScript(None, Etcdctl(cluster.endpoints())) for cluster in clusters])
+        self.same([ClusterScript(cluster.members[0], Etcdctl(cluster.endpoints()))
+                   for cluster in clusters])
         AuthScript(None, Recorder("")).everything()  # etcdctl_auth_test runs it
         self.check_that_all_was_used()
 

@@ -30,6 +30,9 @@ class Script:
 
     def run(self, *arguments, stdin=""):
         result = self.ctl.run(*arguments, stdin=stdin)
+        if (arguments[0] == "member" and isinstance(self.of, member.StockEtcd)
+                and self.of.may_have_dropped_change(result.err)):
+            result = self.ctl.run(*arguments, stdin=stdin)
         what = re.sub("[0-9a-f]{12,16}", "ID", " ".join(arguments))
         self.notes.append((what + (f" <<< {stdin!r}" if stdin else ""), result.masked()))
         return result

@@ -292,6 +292,12 @@ class StockEtcd(Member):
     def __init__(self, *args, **options):
         super().__init__("--logger", "zap", *args, program=installed("etcd"), **options)
 
+    @staticmethod
+    def may_have_dropped_change(error):
+        """etcd's leader drops a membership change that comes just after another one, and gives no
+        answer. The text of the error depends on who times out first: the client or a member."""
+        return "request timed out" in error or "deadline exceeded" in error.lower()
+
 
 class Cluster:
     """Members that know each other: cluster.members[0] and so on, all with the flags `args`.

@@ -16,7 +16,7 @@
 namespace etcdd::server {
 namespace {
 
-// Members that boot together come up within so many Timeouts::QuestionAtStart.
+// A peer that boots or stalls gets so many Timeouts::QuestionAtStart to answer.
 constexpr int kQuestionsBeforeForcing = 5;
 constexpr absl::Duration kRivalPollInterval = absl::Milliseconds(250);
 
@@ -154,9 +154,14 @@ absl::Status ClaimFailover(Host& host, const Config& config, FailoverRecord* rec
   if (record->asks_peers) {
     ETCDD_RETURN_IF_ERROR(Announce(host, config, *record, membership::Activity::kClaimsFailover));
     joining::LogRateLimiter limiter(host.clock());
-    while (true) {
+    // One round would miss a peer that stalls. Rounds are counted and not timed, so a peer that
+    // refuses connections causes no delay, and a stall of this member uses up only one.
+    int clear_rounds = 0;
+    while (clear_rounds < kQuestionsBeforeForcing) {
       ETCDD_ASSIGN_OR_RETURN(const Survey peers, AskFormerPeers(host, config, *record));
       verdict = CheckMayServe(*record, peers);
+      clear_rounds = verdict.ok() ? clear_rounds + 1 : 0;
+      if (verdict.ok()) continue;
       if (!absl::IsUnavailable(verdict)) break;
       if (limiter.IsDue())
         ETCDD_LOG(kWarn, "failover: this member waits", {base::LogField(verdict)});

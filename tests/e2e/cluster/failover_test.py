@@ -10,7 +10,9 @@ import os
 import pathlib
 import random
 import shutil
+import signal
 import sys
+import time
 import unittest
 
 import faulty_disk
@@ -64,6 +66,16 @@ class FailoverCase(AutoCase):
         self.assert_whole([m])
         self.assertEqual(self.revision(m), revision)
 
+    def assert_gives_up_beside_paused(self, m, peer):
+        """Starts a member after its failover. The peer misses its first question."""
+        m.args.append("--election-timeout=2000")
+        peer.signal(signal.SIGSTOP)
+        self.await_page(m.launch(), m.peer_url + "/members", 503, "it looks for a quorum")
+        time.sleep(3)
+        peer.signal(signal.SIGCONT)
+        self.assert_waits(m, GIVEN_UP)
+        m.args.pop()
+
 
 class CommandTest(FailoverCase):
     def test_it_asks_the_peers_and_the_archive(self):
@@ -100,7 +112,7 @@ class CommandTest(FailoverCase):
         for m in first, second:
             self.fail_over(m)
         self.assert_serves_alone(first.launch(), had + BUMP)
-        self.assert_gives_way(second, GIVEN_UP)
+        self.assert_gives_up_beside_paused(second, first)
         kill(first, second)
         self.assert_waits(second.launch(), GIVEN_UP)
         second.kill()
@@ -121,7 +133,7 @@ class CommandTest(FailoverCase):
         kill(*members)
         self.fail_over(standby)
         revision = self.write(voter.start())
-        self.assert_gives_way(standby, GIVEN_UP)
+        self.assert_gives_up_beside_paused(standby, voter)
         self.assertEqual(self.write(voter), revision + 1)
 
     def test_a_survivor_without_auto_fails_over_from_its_file_and_1_1_0_starts_on_it(self):

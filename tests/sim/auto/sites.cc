@@ -257,7 +257,7 @@ class SiteAccidents {
     for (Machine* const one : both) {
       Flags(*one).force_new_cluster = true;
       if (!writes_first) continue;
-      // A voter that is cut off does not refuse connections, so the claim takes a second.
+      // A voter that is cut off does not refuse connections, so the claim takes some seconds.
       Machine& voter = fleet_.machine(0);
       CutOff(voter);
       if (!voter.member->alive()) voter.member->Start();
@@ -271,9 +271,17 @@ class SiteAccidents {
       fleet_.Crash(one, CrashKind::kPowerOff);
     }
     Mend();
-    for (Machine* const one : both) {
-      one->member->Start();
-      if (OneIn(2)) Wait(7);
+    SimMember& first = *both[0]->member;
+    first.Start();
+    if (OneIn(2)) Wait(7);
+    const bool is_paused =
+        OneIn(3) && Await("the first forced standby", [&first] { return first.running(); });
+    if (is_paused) first.SetPaused(true);
+    both[1]->member->Start();
+    if (is_paused) {
+      fleet_.Note("the first forced standby is paused while the second starts");
+      Wait(4);
+      first.SetPaused(false);
     }
     const auto leaders = [&both] {
       return std::ranges::count_if(both, [](Machine* one) {

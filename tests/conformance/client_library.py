@@ -9,6 +9,7 @@ member runs alone; outcomes are judged against what the library documents.
 import argparse
 import sys
 import threading
+import time
 import unittest
 
 import members
@@ -88,11 +89,13 @@ class ClientLibraryTest(unittest.TestCase):
         self.assertIsNone(self.client.get("swap")[0])
 
     def test_lease_revoke_deletes_its_keys(self):
+        begun = time.monotonic()
         lease = self.client.lease(1000)
         self.client.put("leased/a", "1", lease=lease)
         self.client.put("leased/b", "2", lease=lease)
         self.assertEqual(lease.granted_ttl, 1000)
-        self.assertIn(lease.remaining_ttl, (999, 1000))
+        remaining = lease.remaining_ttl
+        self.assertIn(remaining, range(999 - int(time.monotonic() - begun), 1001))
         self.assertEqual(sorted(lease.keys), [b"leased/a", b"leased/b"])
         self.assertEqual([reply.TTL for reply in lease.refresh()], [1000])
         lease.revoke()

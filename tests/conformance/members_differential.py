@@ -28,6 +28,10 @@ FIRST = ["m0", "m1", "m2"]
 _ACQUAINTED_SECONDS = 5.5
 _UNKNOWN_ID = 123
 _TRIES_ON_ETCD = 3
+# A stall of the machine must not cause an election in only one of the clusters.
+_FLAGS = ("--election-timeout", "3000")
+# A member answers these from what it has applied so far.
+_LOCAL_READS = ("Status", "Hash", "HashKV")
 # A second addition of a URL within one second gets the same id in etcd, and is refused for that; in
 # etcdd always for the URL.
 _SAME_ADDITION = {"etcdserver: member ID already exist", "etcdserver: Peer URLs already exists"}
@@ -42,7 +46,7 @@ class Side:
 
     def __init__(self, kind):
         places = [{"scratch_in": members.folder_of_memory()}] * 3
-        self.cluster = member.Cluster(3, kind=kind, places=places).start()
+        self.cluster = member.Cluster(3, *_FLAGS, kind=kind, places=places).start()
         self.clients = dict(zip(FIRST, (wire.Client(m.endpoint) for m in self.cluster.members)))
         self._tries = _TRIES_ON_ETCD if kind is member.StockEtcd else 1
         self.names = {_UNKNOWN_ID: "unknown"}  # of ids
@@ -69,10 +73,18 @@ class Side:
             time.sleep(0.05)
         raise Mismatch("no leader")
 
+    def catch_up(self, name):
+        """Waits until this member has applied all that is committed."""
+        over = member.deadline()
+        while not (answer := self.clients[name].call("Range", rpc.RangeRequest(key=b"k"))).ok:
+            if over():
+                raise Mismatch(f"{name} serves no read: {answer}")
+            time.sleep(0.01)
+
     def take_office(self):
         """A new leader ignores changes of members until it has applied all that is in its log, and
-        whoever asked for them waits in vain. A read waits for that."""
-        self.clients[self.leader()].call("Range", rpc.RangeRequest(key=b"k"))
+        whoever asked for them waits in vain."""
+        self.catch_up(self.leader())
 
     def lead(self, name):
         """Makes this member the leader."""
@@ -182,7 +194,7 @@ class Run:
         """Back to the three first members and no alarm."""
         for name, _ in list(self._extras):
             self._remove_extra(name)
-        for name in FIRST:
+        for name in [*FIRST, "unknown", *self._removed]:
             self.ask("m0", "Alarm", rpc.AlarmRequest(action=2, memberID=_number_of(name), alarm=1))
 
     def on_both(self, do):
@@ -197,6 +209,8 @@ class Run:
         def on(side):
             if name.startswith("Member") and name != "MemberList":
                 return side.change(to, name, request)
+            if name in _LOCAL_READS and to in FIRST:
+                side.catch_up(to)
             answer = side.clients[to].call(name, side.request(request))
             if name == "MoveLeader" and answer.ok:
                 side.take_office()
@@ -328,12 +342,6 @@ class Run:
 
     def _hash(self):
         self.ask(self._anybody(), "Hash", rpc.HashRequest())
-
-        def apply_all(side):  # the member that is asked has applied everything
-            for client in side.clients.values():
-                client.call("Range", rpc.RangeRequest(key=b"k"))
-
-        self.on_both(apply_all)
         self.ask(self._anybody(), "HashKV", rpc.HashKVRequest(
             revision=self._random.choice([0, 0, self._sides[1].revision + 1])))
 
@@ -359,6 +367,7 @@ def promote(side, request):
 def grown(sides):
     """A learner that is started is promoted, and goes again."""
     run = Run(0, sides, False)
+    run.lead("m0")
     joiners = [side.cluster.joiner() for side in sides]
     for side, joiner in zip(sides, joiners):
         side.urls[joiner.peer_url] = "http://joiner"
@@ -369,7 +378,6 @@ def grown(sides):
         joiner.start()
         side.clients["joiner"] = wire.Client(joiner.endpoint)
     request = rpc.MemberPromoteRequest(ID=_number_of("joiner"))
-    run.ask("joiner", "Status", rpc.StatusRequest())
     for side in sides:  # until it has the log
         over = member.deadline()
         while side.clients["joiner"].call("Range", rpc.RangeRequest(
@@ -377,6 +385,7 @@ def grown(sides):
             if over():
                 raise Mismatch("the learner gets no data")
             time.sleep(0.05)
+    run.ask("joiner", "Status", rpc.StatusRequest())
     for side in sides:
         promote(side, request)
     run.ask("joiner", "MemberList", rpc.MemberListRequest())

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import api
 import case
 import member
+from chaos_case import STEADY_TICKS
 from etcdctl import Etcdctl, Result
 from etcdctl_auth_test import AuthScript, tls_sides
 from etcdctl_test import FORMATS, Script
@@ -101,8 +102,16 @@ class ClusterScript(Script):
                 return line.split(", ")[1]
         return None
 
+    def catch_up(self):
+        """Waits until all members have applied the last change: status and lists are local."""
+        over = member.deadline()
+        for endpoint in self.ctl.endpoint.split(","):
+            while (result := Etcdctl(endpoint).run("get", "k")).code != 0:
+                assert not over(), result.err
+
     def everything(self):
         self.run("put", "k", "v")
+        self.catch_up()
         for command in (["endpoint", "status"], ["endpoint", "health"], ["endpoint", "hashkv"]):
             for form in (*FORMATS, "table"):
                 self.run(*command, "-w", form)
@@ -114,6 +123,7 @@ class ClusterScript(Script):
         leader = self.leader()
         follower = next(name for name in self.ids() if name != leader)
         self.run("move-leader", follower)
+        self.catch_up()
         self.run("move-leader", follower)
         self.run("move-leader", "123")
         for form in (*FORMATS, "table"):
@@ -125,6 +135,7 @@ class ClusterScript(Script):
         for arguments in [*addition, "--learner"], addition, ["x"], []:
             while "unhealthy" in self.run("member", "add", *arguments).err:
                 self.notes.pop()
+        self.catch_up()
         lines = self.ctl.run("member", "list").out.splitlines()
         added = next(line.split(", ")[0] for line in lines if "unstarted" in line)
         first = next(line.split(", ") for line in lines if ", m0, " in line)
@@ -161,7 +172,7 @@ class EtcdctlMatrixTest(case.ProcessesTest):
             side.ctl().run("user", "add", "root:secret")
             self.assertEqual(side.ctl().run("auth", "enable").code, 0)
         self.same([RootScript(side.member, side.ctl(*_ROOT)) for side in sides])
-        clusters = [self.cluster(3, kind=kind).start()
+        clusters = [self.cluster(3, *STEADY_TICKS, kind=kind).start()
                     for kind in (member.StockEtcd, member.Member)]
         self.same([ClusterScript(cluster.members[0], Etcdctl(cluster.endpoints()))
                    for cluster in clusters])

@@ -37,7 +37,13 @@ class MigrationPageTest(reader.PageTest):
         for m in machines[:2]:
             self.follow(ask, m)
             m.end()
-            self.follow(replace, m)
+            others = [f"{other.ip}:2379" for other in machines if other is not m]
+            for command in replace:
+                # A person types too slowly to meet a member that has not applied the last change.
+                # Such an etcd drops the next change, and a new etcd that asks it exits.
+                for endpoint in others:
+                    self.assert_value(m, "greeting", "hello", endpoint)
+                self.follow(command, m)
             self.assert_value(m, "greeting", "hello")
         self.await_step(m, "All members run etcd. It is done", "--back")
 

@@ -125,7 +125,8 @@ absl::Status MemberStart::Act(const StartStep& step) {
       return WriteFailover();
     case kClaimFailover:
       ETCDD_RETURN_IF_ERROR(RecordForceFlag());
-      return ClaimFailover(host_, config_, &*facts_.directory.failover);
+      return ClaimFailover(host_, config_, /*follows_plan=*/planned_failover_.has_value(),
+                           &*facts_.directory.failover);
     case kOpenDatabase:
       return OpenStorage();
     case kRefuse:

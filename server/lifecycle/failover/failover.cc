@@ -75,6 +75,30 @@ absl::Status LookForRivals(Host& host, const Config& config, const std::set<uint
   }
 }
 
+// Asks until a peer rules out serving, or so many rounds have found no rival and no quorum. Rounds
+// are counted and not timed, so a peer that refuses connections causes no delay.
+absl::Status AskBeforeServing(Host& host, const Config& config, const FailoverRecord& record,
+                              int rounds, absl::Status* verdict) {
+  joining::LogRateLimiter limiter(host.clock());
+  while (rounds > 0) {
+    const absl::Duration stale_at =
+        host.clock().Monotonic() + 2 * config.timeouts().QuestionAtStart();
+    ETCDD_ASSIGN_OR_RETURN(const Survey peers, AskFormerPeers(host, config, record));
+    *verdict = CheckMayServe(record, peers);
+    if (verdict->ok()) {
+      // If this process was paused, a rival may have begun to serve meanwhile.
+      if (host.clock().Monotonic() < stale_at) --rounds;
+      continue;
+    }
+    if (!absl::IsUnavailable(*verdict)) break;
+    rounds = kQuestionsBeforeForcing;  // the rival may stall instead of giving up
+    if (limiter.IsDue())
+      ETCDD_LOG(kWarn, "failover: this member waits", {base::LogField(*verdict)});
+    if (!host.Wait(kRivalPollInterval)) return absl::CancelledError("asked to stop");
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
@@ -149,24 +173,13 @@ absl::Status WriteFailover(Host& host, const Config& config, StoppedMember membe
   return WriteFailoverRecord(fs, dir, *record);
 }
 
-absl::Status ClaimFailover(Host& host, const Config& config, FailoverRecord* record) {
+absl::Status ClaimFailover(Host& host, const Config& config, bool follows_plan,
+                           FailoverRecord* record) {
   absl::Status verdict;
   if (record->asks_peers) {
     ETCDD_RETURN_IF_ERROR(Announce(host, config, *record, membership::Activity::kClaimsFailover));
-    joining::LogRateLimiter limiter(host.clock());
-    // One round would miss a peer that stalls. Rounds are counted and not timed, so a peer that
-    // refuses connections causes no delay, and a stall of this member uses up only one.
-    int clear_rounds = 0;
-    while (clear_rounds < kQuestionsBeforeForcing) {
-      ETCDD_ASSIGN_OR_RETURN(const Survey peers, AskFormerPeers(host, config, *record));
-      verdict = CheckMayServe(*record, peers);
-      clear_rounds = verdict.ok() ? clear_rounds + 1 : 0;
-      if (verdict.ok()) continue;
-      if (!absl::IsUnavailable(verdict)) break;
-      if (limiter.IsDue())
-        ETCDD_LOG(kWarn, "failover: this member waits", {base::LogField(verdict)});
-      if (!host.Wait(kRivalPollInterval)) return absl::CancelledError("asked to stop");
-    }
+    ETCDD_RETURN_IF_ERROR(AskBeforeServing(host, config, *record,
+                                           follows_plan ? 1 : kQuestionsBeforeForcing, &verdict));
   }
   if (!verdict.ok()) {
     ETCDD_LOG(kWarn, "failover: this member gives up", {base::LogField(verdict)});

@@ -68,8 +68,10 @@ absl::Status WriteFailover(Host& host, const Config& config, StoppedMember membe
 
 // Decides, just before the member first serves, whether it still may. Asks the peers again if
 // `record` says so. Saves the result in the record, and returns OK for both Stage::kClaimed and
-// Stage::kGivenUp.
-absl::Status ClaimFailover(Host& host, const Config& config, FailoverRecord* record);
+// Stage::kGivenUp. `follows_plan`: this start has run PlanFailover, and so has waited for silent
+// peers already.
+absl::Status ClaimFailover(Host& host, const Config& config, bool follows_plan,
+                           FailoverRecord* record);
 
 // Logs which writes the new cluster lacks.
 void WarnOfLostWrites(const FailoverRecord& record, int64_t last_revision);

@@ -11,6 +11,7 @@ import pathlib
 import random
 import shutil
 import signal
+import socket
 import sys
 import time
 import unittest
@@ -118,6 +119,26 @@ class CommandTest(FailoverCase):
         second.kill()
         self.fail_over(second)
         self.assert_serves_alone(second.launch(), had + BUMP)
+
+    def test_a_member_that_is_paused_in_its_last_question_asks_again(self):
+        voter, paused, other = members = self.found(self.site(2))
+        had = self.write(*members)
+        kill(*members)
+        for m in paused, other:
+            self.fail_over(m)
+        paused.args.append("--election-timeout=2000")
+        with socket.create_server((voter.host, voter.peer_port)) as listener:
+            listener.settimeout(60)
+            paused.launch()
+            questions = 0
+            while questions < 5:
+                with listener.accept()[0] as connection:
+                    questions += connection.recv(4096).startswith(b"GET /members ")
+                    if questions == 5:
+                        paused.signal(signal.SIGSTOP)
+        self.assert_serves_alone(other.launch(), had + BUMP)
+        paused.signal(signal.SIGCONT)
+        self.assert_waits(paused, GIVEN_UP)
 
     def test_a_standby_that_was_killed_before_it_recorded_its_start_fails_over(self):
         _, standby = members = self.found(self.site(1))

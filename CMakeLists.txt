@@ -27,6 +27,9 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   add_compile_options(-msse4.2)
 endif()
 
+# g++ would collect its garbage from 128 MiB on, and read all precompiled headers each time.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=393216>)
+
 # __FILE__ is the same in every checkout, so two builds are identical. ccache turns the paths into
 # relative ones. The last option that matches wins.
 file(RELATIVE_PATH sources_from_build ${PROJECT_BINARY_DIR} ${PROJECT_SOURCE_DIR}/)

@@ -8,7 +8,10 @@ UNIT_TEST_PACKAGES = curl git mold openssl python3-grpcio
 # qemu loads glibc and libcurl from these.
 ARM64_PACKAGES = dpkg-dev file g++-aarch64-linux-gnu libbenchmark-dev:arm64 libcurl4:arm64 qemu-user
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
-JOBS ?= $(shell nproc)
+# How many compilers or tests run at once: one for each CPU, as far as the memory allows.
+override JOBS := $(or $(JOBS),$(shell packaging/jobs.sh))
+# How many tests of whole processes run at once.
+PROCESS_JOBS ?= $(JOBS)
 # ON: a compiler warning fails the build.
 WERROR ?= OFF
 # OFF: the binaries load the system's libraries, as they always do on Debian 13. Those of Debian 12
@@ -26,6 +29,7 @@ ON_DEBIAN := $(shell command -v apt-get >/dev/null && grep -sqx ID=debian $(OS_R
                ! grep -qxE 'VERSION_ID="(.|10|11)"' $(OS_RELEASE) && echo yes)
 IN_CONTAINER = packaging/in_debian.sh bookworm JOBS=$(JOBS) WERROR=$(WERROR)
 SERVER = build$(if $(ON_DEBIAN),,/bookworm)/release/cmd/etcdd/etcdd
+TOOL = build$(if $(ON_DEBIAN),,/bookworm)/release/cmd/etcddutl/etcddutl
 # with_glibc(directory): goes before a command that starts SERVER and writes to the directory.
 with_glibc = $(if $(ON_DEBIAN),,packaging/with_glibc.sh $(SERVER) $(1))
 ON_DEBIAN_12 = $(and $(ON_DEBIAN),$(shell grep -x 'VERSION_ID="12"' $(OS_RELEASE)))
@@ -41,30 +45,26 @@ FUZZ_SECONDS ?= 300
 FUZZ_TARGETS ?=
 # Runs ctest, and ends with what passed, failed and was skipped.
 REPORT = python3 -B tests/report/report.py
+OF_PROCESSES = e2e|conformance|bench-smoke
 NOT_SHORT = long|docker|slow|ecosystem|mutation|guests
 # The plugin of today or the program of Debian 12, whichever is there.
 COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || \
             echo docker-compose) -f docker/compose.yaml
+# Goes before a command that starts compilers. It saves them page faults.
+HUGE_PAGES = GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432
+# compile(preset, targets): without targets, those of the preset.
+compile = $(HUGE_PAGES) STATIC=$(STATIC) WERROR=$(WERROR) \
+          cmake/build.sh $(1) -j $(JOBS) $(if $(2),--target $(2))
 # install_missing(packages): installs those that are not there.
-IS_INSTALLED = dpkg-query -W -f='$${Status}' $$p 2>/dev/null | grep -q 'install ok installed'
-# configure(preset): quiet unless it fails. It starts afresh if the libraries' source has changed.
-fresh = $$(grep -sqx 'ETCDD_FIRST_STATIC:STRING=$(STATIC)' build/$(1)/CMakeCache.txt || \
-           echo --fresh)
-configure = out=$$(cmake --preset $(1) $(fresh) -DETCDD_WERROR=$(WERROR) -DETCDD_STATIC=$(STATIC) \
-                   2>&1) || { echo "$$out"; exit 1; }
 define install_missing
 	@[ -n '$(ON_DEBIAN)' ] || { echo 'make $(MAKECMDGOALS) needs Debian 12 or 13. On this system,' \
-	  'use make run, cluster, compose, test, tarball or image (docs/install.md).' >&2; exit 1; }
-	@missing=$$(for p in $(1); do $(IS_INSTALLED) || printf '%s ' $$p; done); \
-	if [ -n "$$missing" ]; then \
-	  echo "installing: $$missing"; \
-	  $(SUDO) apt-get update -qq && \
-	  DEBIAN_FRONTEND=noninteractive \
-	    $(SUDO) apt-get install -y -qq --no-install-recommends $$missing; fi
+	  'use make run, cluster, compose, test, tarball, package or image (docs/install.md).' >&2; \
+	  exit 1; }
+	@packaging/install_packages.sh $(1)
 endef
 
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
-.PHONY: lint test-unit test-long test-ecosystem deps deps-test build release image
+.PHONY: lint test-unit test-long test-ecosystem deps deps-test build server release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz
 .PHONY: compile-commands compile-alone sanitize-build deps-go test-outside-ci test-in-arm64
 .PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64 test-guests
@@ -74,6 +74,7 @@ help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
 	@echo 'make cluster   build and start three members, data and logs in ./$(CLUSTER_DIR)'
 	@echo 'make compose   the same in Docker; make compose-down removes all of it, data too'
+	@echo 'make release   build the server and the tools, and start nothing'
 	@echo 'make install   PREFIX=$(PREFIX): programs, service, manual pages (docs/install.md)'
 	@echo 'make package   Debian packages of the same, in build/packages'
 	@echo 'make tarball   binaries for any Linux with glibc 2.34, in build/dist'
@@ -90,7 +91,7 @@ help:
 	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
 	@echo 'make sanitize  the fast tests under ASan and UBSan, real members under TSan'
 	@echo 'make fuzz      each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
-	@echo 'make format    format the sources'
+	@echo 'make format    format the newer C++ files'
 	@echo 'make release-files  all files that a release publishes, in build/publish; needs Docker'
 	@echo 'make new-release NEW_VERSION=X.Y.Z  hours: test, build and tag a release; never pushes'
 
@@ -98,57 +99,81 @@ deps:
 	$(call install_missing,$(PACKAGES))
 	@$(if $(BUNDLED),$(call download_libraries,$$(dpkg --print-architecture)))
 
-# These packages start services, the first on etcdd's own ports; the tests need only the programs.
-WITH_SERVICES = etcd-server patroni postgresql prometheus
-NEW_SERVICES = $(shell for p in $(WITH_SERVICES); do $(IS_INSTALLED) || echo $${p%-server}; done)
-# make expands all lines of a recipe before it runs the first.
 deps-test: deps
-	$(call install_missing,$(TEST_PACKAGES))
-	@$(if $(NEW_SERVICES),[ ! -d /run/systemd/system ] || \
-	  $(SUDO) systemctl disable --now $(NEW_SERVICES))
+	$(call install_missing,$(TEST_PACKAGES) $(call listed,packages-test-long.txt))
 
 build: deps-test
-	@$(call configure,release)
-	cmake --build --preset release -j $(JOBS)
+	@$(call compile,release)
 
 ifneq ($(ON_DEBIAN),)
-release: deps
-	@$(call configure,release)
-	cmake --build --preset release --target etcdd etcdd-bench etcddutl etcdd_pages -j $(JOBS)
+server: deps
+	@$(call compile,release,etcdd)
 
-# Tests of processes run after the others: the simulator would take their CPUs.
-test: build
-	@$(REPORT) release "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
-	  "-j $(JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
+release: deps
+	@$(call compile,release,etcdd etcdd-bench etcddutl etcdd_pages)
+
+# Tests of processes mostly wait, so the other tests compile meanwhile. Those run afterwards,
+# because the simulator would take the CPUs from the members.
+test: deps
+	$(call install_missing,$(TEST_PACKAGES))
+	@$(call compile,release,process_tests)
+	@$(REPORT) --meanwhile \
+	  '$(HUGE_PAGES) flock build/release.lock cmake --build build/release -j $(JOBS)' release \
+	  "-j $(PROCESS_JOBS) -L '$(OF_PROCESSES)' -LE '$(NOT_SHORT)'" \
+	  "-j $(JOBS) -LE '$(OF_PROCESSES)|$(NOT_SHORT)'"
 
 test-unit: deps
 	$(call install_missing,$(UNIT_TEST_PACKAGES))
-	@$(call configure,release)
-	cmake --build --preset release -j $(JOBS)
+	@$(call compile,release)
 	@$(REPORT) release '-j $(JOBS) -L fast'
+
+# The linters and type checks, on files that are new since 7bcdc80.
+lint: deps-test lint-workflows
+	@$(call compile,editor)
+	$(HUGE_PAGES) python3 -B tests/tidy/lint.py --jobs $(JOBS)
+
+sanitize: sanitize-build
+	@$(REPORT) asan-ubsan '-j $(JOBS)'
+	@$(REPORT) tsan '-j $(JOBS)'
+
+package: deps release
+	$(call install_missing,dpkg-dev file)
+	cpack --config build/release/CPackConfig.cmake -B build/packages
 
 tarball: bundle
 	packaging/tarball.py build/dist $(BUNDLE)
 else
-release: $(SERVER)
+server: $(SERVER)
+release: $(TOOL)
 
 # Each container downloads its packages, so one starts only when a source has changed.
-$(SERVER): $(shell find CMake* packages*.txt cmake cmd mvcc proto raft server snap wal \
+SOURCES := $(shell find CMake* packages*.txt cmake cmd mvcc proto raft server snap wal \
                         -type f ! -name '* *')
-	$(IN_CONTAINER) release
+$(SERVER): $(SOURCES)
+	$(IN_CONTAINER) server
 	touch $@
 
-test test-unit:
+$(TOOL): $(SOURCES)
+	$(IN_CONTAINER) release
+	touch -c $(SERVER) $@
+
+test test-unit lint sanitize:
 	$(IN_CONTAINER) $@
+
+package:
+	$(IN_CONTAINER) package
+	mkdir -p build/packages
+	cp -p build/bookworm/packages/*.deb build/packages/
 
 tarball:
 	$(IN_CONTAINER) tarball
 	cp -R build/bookworm/dist build/
 endif
 
-run: release
+run: server
 	@echo 'The console is at http://127.0.0.1:2379/console/'
-	exec $(call with_glibc,$(DATA_DIR)) $(SERVER) --data-dir $(DATA_DIR) --enable-console
+	@exec packaging/while_tools_build.sh $(TOOL) \
+	  $(call with_glibc,$(DATA_DIR)) $(SERVER) --data-dir $(DATA_DIR) --enable-console
 
 cluster: release
 	exec $(call with_glibc,$(CLUSTER_DIR)) docker/local_cluster.sh $(SERVER) $(CLUSTER_DIR)
@@ -162,10 +187,6 @@ install-names: install
 	cmake --install build/release --prefix "$(PREFIX)" --component names
 	cmake --install build/release --prefix "$(PREFIX)" --component unit_name
 
-package: deps release
-	$(call install_missing,dpkg-dev file)
-	cpack --config build/release/CPackConfig.cmake -B build/packages
-
 # These add an architecture to dpkg, and need Debian 12: run them through packaging/in_debian.sh.
 deps-arm64:
 	@[ -n '$(BUNDLED)' ] || \
@@ -175,14 +196,12 @@ deps-arm64:
 	@$(call download_libraries,arm64)
 
 package-arm64: deps-arm64
-	@$(call configure,arm64)
-	cmake --build --preset arm64 --target etcdd etcdd-bench etcddutl etcdd_pages -j $(JOBS)
+	@$(call compile,arm64,etcdd etcdd-bench etcddutl etcdd_pages)
 	cpack --config build/arm64/CPackConfig.cmake -B build/packages
 
 test-arm64: deps-arm64
 	$(call install_missing,$(UNIT_TEST_PACKAGES))
-	@$(call configure,arm64)
-	cmake --build --preset arm64 -j $(JOBS)
+	@$(call compile,arm64)
 	@$(REPORT) arm64 '-j $(JOBS)'
 
 # mmdebstrap is for docker/base-image.sh, where no registry is in reach.
@@ -194,14 +213,12 @@ bundle: deps-dist $(if $(ON_DEBIAN_12),deps)
 ifeq ($(ON_DEBIAN_12),)
 	$(IN_CONTAINER) bundle
 else
-	@$(call configure,release)
-	cmake --build --preset release --target etcdd_bundle -j $(JOBS)
+	@$(call compile,release,etcdd_bundle)
 	@python3 -B packaging/pending_updates.py $(BUNDLE)/sbom.cdx.json
 endif
 
 bundle-arm64: deps-arm64
-	@$(call configure,arm64)
-	cmake --build --preset arm64 --target etcdd_bundle -j $(JOBS)
+	@$(call compile,arm64,etcdd_bundle)
 	@python3 -B packaging/pending_updates.py build/arm64/bundle/sbom.cdx.json
 
 dist: bundle
@@ -278,24 +295,19 @@ deps-go:
 # What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
 test-long: build deps-go
 	tests/e2e/prepare.sh
-	@$(REPORT) release "-j $(JOBS) -L 'long|docker'"
+	@$(REPORT) release "-j $(PROCESS_JOBS) -L 'long|docker'"
 
 # For clangd: one command for each source, and the generated headers. It compiles nothing.
 compile-commands: deps
-	@$(call configure,editor)
-	cmake --build --preset editor
+	@$(call compile,editor)
 	ln -sf build/editor/compile_commands.json .
-
-# clang-format, clang-tidy, shellcheck, flake8, tsc and eslint on files that are new since 7bcdc80.
-lint: deps-test compile-commands lint-workflows
-	python3 -B tests/tidy/lint.py
 
 lint-workflows: deps-go
 	cd tests/tidy/actionlint && ../../go.sh tool actionlint
 
 # `lint` does this only for the sources that have changed since the last release.
 compile-alone: deps-test compile-commands
-	python3 -B tests/tidy/lint.py --compile-all-alone
+	python3 -B tests/tidy/lint.py --jobs $(JOBS) --compile-all-alone
 
 # The tests that .ci/run leaves out. A part that fails does not stop the others.
 test-outside-ci: build
@@ -317,8 +329,7 @@ test-guests: build package dist deps-go
 
 # Breaks raft/ rule by rule: would its tests notice?
 mutation: deps-test
-	@$(call configure,release)
-	cmake --build --preset release --target raft_test -j $(JOBS)
+	@$(call compile,release,raft_test)
 	@$(REPORT) release '--verbose -L mutation'
 
 test-in-arm64: deps-test
@@ -331,22 +342,16 @@ bench: deps-test release
 
 # CMakePresets.json says what is built and run.
 sanitize-build: deps-test
-	@$(call configure,asan-ubsan)
-	cmake --build --preset asan-ubsan -j $(JOBS)
-	@$(call configure,tsan)
-	cmake --build --preset tsan -j $(JOBS)
-
-sanitize: sanitize-build
-	@$(REPORT) asan-ubsan '-j $(JOBS)'
-	@$(REPORT) tsan '-j $(JOBS)'
+	@$(call compile,asan-ubsan)
+	@$(call compile,tsan)
 
 fuzz: deps-test
-	@$(call configure,fuzz)
-	cmake --build --preset fuzz -j $(JOBS)
+	@$(call compile,fuzz)
 	python3 -B tests/fuzz/fuzz.py run --seconds $(FUZZ_SECONDS) --jobs $(JOBS) $(FUZZ_TARGETS)
 
 format:
-	git ls-files '*.cc' '*.h' | xargs clang-format -i
+	$(if $(ON_DEBIAN),@packaging/install_packages.sh clang-format git python3)
+	python3 -B tests/tidy/lint.py --format
 
 clean:
 	rm -rf build

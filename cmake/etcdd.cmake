@@ -1,9 +1,11 @@
 # The two functions every folder uses: one library per folder, one test binary per test folder.
 # Sources and headers are listed, never globbed; DEPENDS are the only include directions allowed.
 
-option(ETCDD_JOINED "Compile the sources of a target eight at a time, in a third of the time" OFF)
+option(ETCDD_JOINED "Compile the sources of a target together, in a third of the time" OFF)
+# More would shorten the first build, but an edit would take longer, and a compiler more memory.
+set(ETCDD_JOINED_MAX 16)
 
-# etcdd_join(<out> <target> <sources...>): files that include the sources, eight each. They name
+# etcdd_join(<out> <target> <sources...>): files that include the sources, in groups. They name
 # them from the project's root, so that ccache knows them again in another checkout (the files of
 # CMAKE_UNITY_BUILD hold absolute paths). A source with SKIP_UNITY_BUILD_INCLUSION stays apart.
 function(etcdd_join out target)
@@ -11,7 +13,7 @@ function(etcdd_join out target)
   set(includes)
   foreach(source IN LISTS ARGN)
     get_source_file_property(apart "${source}" SKIP_UNITY_BUILD_INCLUSION)
-    if(NOT ETCDD_JOINED OR apart OR IS_ABSOLUTE "${source}")
+    if(NOT ETCDD_JOINED OR apart OR IS_ABSOLUTE "${source}" OR source MATCHES "\\.h$")
       list(APPEND result "${source}")
     else()
       file(RELATIVE_PATH path ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${source})
@@ -21,12 +23,12 @@ function(etcdd_join out target)
   list(LENGTH includes count)
   set(begin 0)
   while(begin LESS count)
-    list(SUBLIST includes ${begin} 8 batch)
+    list(SUBLIST includes ${begin} ${ETCDD_JOINED_MAX} batch)
     list(JOIN batch "\n" content)
     set(file ${CMAKE_CURRENT_BINARY_DIR}/${target}_${begin}.cc)
     file(CONFIGURE OUTPUT ${file} CONTENT "${content}\n" @ONLY)
     list(APPEND result ${file})
-    math(EXPR begin "${begin} + 8")
+    math(EXPR begin "${begin} + ${ETCDD_JOINED_MAX}")
   endwhile()
   set(${out} ${result} PARENT_SCOPE)
 endfunction()
@@ -82,6 +84,8 @@ endfunction()
 
 # The programs that the tests with the label `fast` run.
 add_custom_target(fast_tests)
+# The programs that the tests of processes run. `make test` starts those tests once it has these.
+add_custom_target(process_tests)
 
 # etcdd_test([OPTIMISED] NAME <target> SOURCES ... DEPENDS ... [LABELS ...] [TIMEOUT seconds])
 # A GoogleTest binary with gtest's own main, run by ctest as one test.
@@ -93,6 +97,8 @@ function(etcdd_test)
   if(NOT ARG_LABELS)
     set(ARG_LABELS fast)
     add_dependencies(fast_tests ${ARG_NAME})
+  elseif(ARG_LABELS MATCHES "e2e|conformance")
+    add_dependencies(process_tests ${ARG_NAME})
   endif()
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)

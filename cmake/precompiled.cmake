@@ -1,23 +1,21 @@
-# Reading the standard library, Abseil and GoogleTest is the larger part of compiling one of our
-# files; they are read once. A source includes what it uses all the same. `make lint` checks that
+# Reading the standard library, Abseil, protobuf and GoogleTest is the larger part of compiling a
+# file; they are read once. A source includes what it uses all the same. `make lint` checks that
 # for changed sources, and `make compile-alone` for all.
 option(ETCDD_PRECOMPILED "Precompile the headers that most sources include" ON)
 
 set(precompiled
-    <algorithm> <cstdint> <deque> <functional> <map> <memory> <optional> <set> <string>
-    <string_view> <utility> <vector>
-    <absl/container/flat_hash_map.h> <absl/functional/any_invocable.h> <absl/status/status.h>
-    <absl/status/statusor.h> <absl/strings/str_cat.h> <absl/time/time.h> <absl/types/span.h>)
-# Without optimisation, reading headers is most of the work, and clang loads only what it needs.
-option(ETCDD_PRECOMPILED_MORE "Precompile headers that only some sources include, too" OFF)
-if(ETCDD_PRECOMPILED_MORE)
-  list(APPEND precompiled
-       <atomic> <chrono> <filesystem> <fstream> <future> <iostream> <list> <random> <thread>
-       <absl/container/btree_map.h> <absl/container/flat_hash_set.h> <absl/strings/str_format.h>
-       <absl/strings/str_join.h> <absl/strings/str_replace.h> <absl/strings/str_split.h>
-       <absl/synchronization/mutex.h> <google/protobuf/generated_message_bases.h>
-       <google/protobuf/generated_message_reflection.h> <google/protobuf/message.h>
-       <google/protobuf/wire_format.h> <nlohmann/json.hpp>)
+    <algorithm> <atomic> <chrono> <cstdint> <deque> <filesystem> <functional> <list> <map> <memory>
+    <optional> <set> <string> <string_view> <thread> <utility> <vector>
+    <absl/container/btree_map.h> <absl/container/flat_hash_map.h> <absl/container/flat_hash_set.h>
+    <absl/functional/any_invocable.h> <absl/status/status.h> <absl/status/statusor.h>
+    <absl/strings/str_cat.h> <absl/strings/str_format.h> <absl/strings/str_join.h>
+    <absl/strings/str_replace.h> <absl/strings/str_split.h> <absl/synchronization/mutex.h>
+    <absl/time/time.h> <absl/types/span.h> <google/protobuf/generated_message_bases.h>
+    <google/protobuf/generated_message_reflection.h> <google/protobuf/message.h>
+    <google/protobuf/wire_format.h>)
+# clang loads only what a source needs. With g++, each precompiled header slows every source.
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  list(APPEND precompiled <fstream> <future> <iostream> <random> <nlohmann/json.hpp>)
 endif()
 
 # clang's precompiled file holds absolute paths, so it differs between clones. For ccache to share

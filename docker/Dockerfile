@@ -33,7 +33,7 @@ WORKDIR /src
 COPY . .
 # A tarball in the build context. Empty: it is built here, which needs the Go module proxy.
 ARG TARBALL=
-# How many compilers at a time; each takes up to 1 GiB. Empty: one per CPU.
+# How many compilers at a time; each takes up to 1 GiB. Empty: what the CPUs and the memory allow.
 ARG JOBS=
 # What packaging/version.sh prints in the clone.
 ARG ETCDD_SOURCE_STAMP=
@@ -41,7 +41,7 @@ ARG ETCDD_DEBIAN_MIRROR=
 ARG ETCDD_DEBIAN_SECURITY_MIRROR=
 RUN if [ -z "$TARBALL" ]; then \
       apt-get update -qq && apt-get install -y -qq --no-install-recommends make \
-      && make tarball JOBS="${JOBS:-$(nproc)}" && TARBALL=$(echo build/dist/*.tar.gz); fi \
+      && make tarball JOBS="$JOBS" && TARBALL=$(echo build/dist/*.tar.gz); fi \
  && mkdir -p /unpacked /image/bin /image/share/doc/etcdd \
  && tar -xzf "$TARBALL" --strip-components=1 -C /unpacked \
  && cd /unpacked \

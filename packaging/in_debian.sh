@@ -24,14 +24,16 @@ volumes=(--volume "$root:/src/etcdd:ro" --volume "$root/build/$release:/src/etcd
 read -ra options <<<"${ETCDD_DOCKER_OPTIONS:-}"
 
 # SELinux would deny the container the sources. Their owner, as the container sees it, is the right
-# owner of the results under rootless Docker too.
+# owner of the results under rootless Docker too. git reads another user's clone only if it is told.
 exec docker run --rm --init --security-opt label=disable "${volumes[@]}" --workdir /src/etcdd \
   "${options[@]}" --env CCACHE_DIR=/src/etcdd/build/ccache --env DEBIAN_FRONTEND=noninteractive \
+  --env XDG_CACHE_HOME=/src/etcdd/build/cache \
   --env ETCDD_SOURCE_STAMP="$("$root/packaging/version.sh")" \
   --env ETCDD_DEBIAN_MIRROR --env ETCDD_DEBIAN_SECURITY_MIRROR \
   --env GOPROXY --env GOSUMDB --env TINI_KILL_PROCESS_GROUP=1 "$image" sh -ec '
     trap "chown -hR --reference=. build" EXIT
     trap "exit 130" INT TERM
+    printf "[safe]\ndirectory = /src/etcdd\n" >/etc/gitconfig
     apt-get update -qq
     apt-get install -y -qq --no-install-recommends make
     make "$@"' make "$@"

@@ -8,6 +8,7 @@ import json
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -33,7 +34,8 @@ def listed_names() -> list[str]:
 
 
 def read_manifest(folder: Path) -> dict[str, Any]:
-    return json.loads((folder / MANIFEST).read_text("utf-8"))
+    manifest: dict[str, Any] = json.loads((folder / MANIFEST).read_text("utf-8"))
+    return manifest
 
 
 def with_their_parts(archive: Archive, names: list[str]) -> list[Package]:
@@ -77,8 +79,10 @@ def fetch(names: list[str], folder: Path) -> None:
         files = archive.download([package.name for package in packages])
         new = scratch / "new"
         new.mkdir()
+        with ThreadPoolExecutor() as threads:
+            unpacked = {name: threads.submit(unpack, file, new) for name, file in files.items()}
         rows = {package.name: {"source": package.source, "version": package.source_version,
-                               "files": unpack(files[package.name], new)}
+                               "files": unpacked[package.name].result()}
                 for package in packages}
         relocate(new)
         (new / MANIFEST).write_text(json.dumps({"listed": names, "packages": rows}), "utf-8")

@@ -29,9 +29,13 @@ def extract_sbom(tarball: Path) -> dict[str, Any]:
     """Writes the SBOM beside its tarball, and returns it."""
     name = tarball.name.removesuffix(".tar.gz")
     with tarfile.open(tarball) as archive:
-        text = archive.extractfile(f"{name}/sbom.cdx.json").read()
+        file = archive.extractfile(f"{name}/sbom.cdx.json")
+        if file is None:
+            sys.exit(f"sbom.cdx.json in {tarball} is not a file")
+        text = file.read()
     tarball.with_name(f"{name}.cdx.json").write_bytes(text)
-    return json.loads(text)
+    sbom: dict[str, Any] = json.loads(text)
+    return sbom
 
 
 def pack_lgpl_sources(sboms: list[dict[str, Any]], target: Path, time: int) -> None:

@@ -18,6 +18,13 @@ def read(name: str) -> str:
     return (ROOT / name).read_text("utf-8")
 
 
+def find(pattern: str, name: str) -> str:
+    found = re.search(pattern, read(name))
+    if not found:
+        sys.exit(f"{name} has no line that matches {pattern}")
+    return found[1]
+
+
 def numbers(version: str) -> list[int]:
     if not re.fullmatch(r"((0|[1-9][0-9]*)\.){2}(0|[1-9][0-9]*)", version):
         sys.exit(f"'{version}' is not a version. Write it like 1.2.3")
@@ -38,7 +45,7 @@ def with_row(page: str, old: str, new: str) -> str:
     old_start, new_start = (f"\n| {version.rpartition('.')[0]} |" for version in (old, new))
     if new_start in page:
         return page
-    level = re.search(r"kFeatureLevelMax = (\d+)", read("mvcc/backend/buckets.h"))[1]
+    level = find(r"kFeatureLevelMax = (\d+)", "mvcc/backend/buckets.h")
     row = re.search(re.escape(old_start) + "(.*)", page)
     if not row or f" {level} " not in row[1].split("|"):
         sys.exit(f"add the row '{new_start.strip()}' to the table of versions in docs/upgrades.md, "
@@ -49,7 +56,7 @@ def with_row(page: str, old: str, new: str) -> str:
 
 
 def set_version(new: str) -> None:
-    old = re.search(r"project\(etcdd VERSION ([\d.]+)", read("CMakeLists.txt"))[1]
+    old = find(r"project\(etcdd VERSION ([\d.]+)", "CMakeLists.txt")
     if numbers(new) < numbers(old):
         sys.exit(f"{new} is lower than the current version, {old}")
     current = re.compile(rf"({BEFORE_VERSION}){re.escape(old)}(?!\d)")

@@ -13,7 +13,7 @@ import sys
 import tarfile
 import tempfile
 from pathlib import Path
-from typing import Any
+from typing import IO, Any, cast
 from urllib.parse import quote
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -89,7 +89,8 @@ def pack(folder: Path, tarball: Path, time: int) -> None:
 
     with (tarball.open("wb") as file,
           gzip.GzipFile("", "wb", compresslevel=6, fileobj=file, mtime=0) as compressed,
-          tarfile.open(fileobj=compressed, mode="w", format=tarfile.GNU_FORMAT) as archive):
+          tarfile.open(fileobj=cast(IO[bytes], compressed), mode="w",
+                       format=tarfile.GNU_FORMAT) as archive):
         archive.add(folder, folder.name, filter=normalize)  # in sorted order
 
 

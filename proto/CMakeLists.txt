@@ -5,6 +5,23 @@ file(MAKE_DIRECTORY ${gen})
 # Our files import google/protobuf/descriptor.proto, which lies beside the headers of the library.
 set(protoc protobuf::protoc -I ${PROJECT_SOURCE_DIR} -I ${Protobuf_INCLUDE_DIR})
 
+# generated_library(<target> <files...>): compiles protoc's sources as one, because their headers
+# take most of the time. Each source has two static arrays of the same names, so macros rename them.
+function(generated_library target)
+  set(content)
+  foreach(file IN LISTS ARGN)
+    if(file MATCHES "/(proto/([a-z0-9_]+)[a-z.]*\\.cc)$")
+      string(APPEND content "#define schemas schemas_${CMAKE_MATCH_2}\n"
+             "#define file_default_instances file_default_instances_${CMAKE_MATCH_2}\n"
+             "#include \"${CMAKE_MATCH_1}\"\n#undef schemas\n#undef file_default_instances\n")
+    endif()
+  endforeach()
+  file(CONFIGURE OUTPUT ${target}.cc
+       CONTENT "#include <google/protobuf/generated_message_reflection.h>\n${content}")
+  set_source_files_properties(${ARGN} PROPERTIES HEADER_FILE_ONLY ON)
+  add_library(${target} STATIC ${CMAKE_CURRENT_BINARY_DIR}/${target}.cc ${ARGN})
+endfunction()
+
 set(messages auth health kv lease membership raft raft_internal reflection reflection_v1alpha rpc
     overview snap top usage v3election v3lock version wal wal_metadata)
 set(proto_files)
@@ -24,13 +41,10 @@ foreach(name ${messages})
     VERBATIM)
   list(APPEND message_sources ${outputs})
 endforeach()
-add_library(etcdd_proto STATIC ${message_sources})
+generated_library(etcdd_proto ${message_sources})
 target_include_directories(etcdd_proto SYSTEM PUBLIC ${gen})
 target_link_libraries(etcdd_proto PUBLIC protobuf::libprotobuf Threads::Threads)
 target_compile_options(etcdd_proto PRIVATE -w)
-if(ETCDD_PRECOMPILED_MORE)
-  etcdd_precompile(etcdd_proto)
-endif()
 
 # Whoever has the messages has their parser.
 add_library(etcdd_proto_parse STATIC parse.cc)
@@ -51,7 +65,7 @@ foreach(name overview rpc top usage)
     VERBATIM)
   list(APPEND stub_sources ${gen}/proto/${name}.grpc.pb.cc)
 endforeach()
-add_library(etcdd_stubs STATIC ${stub_sources})
+generated_library(etcdd_stubs ${stub_sources})
 # By name: gRPC's own package for CMake adds definitions that void our precompiled headers.
 target_link_libraries(etcdd_stubs PUBLIC etcdd_proto grpc++ grpc gpr absl::synchronization)
 target_compile_options(etcdd_stubs PRIVATE -w -O1 -g0)
@@ -68,7 +82,7 @@ add_custom_command(
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
   DEPENDS otlp.proto
   VERBATIM)
-add_library(etcdd_otlp STATIC ${otlp})
+generated_library(etcdd_otlp ${otlp})
 target_include_directories(etcdd_otlp SYSTEM PUBLIC ${gen})
 target_link_libraries(etcdd_otlp PUBLIC protobuf::libprotobuf grpc++ grpc gpr absl::synchronization)
 target_compile_options(etcdd_otlp PRIVATE -w -g0)

@@ -54,6 +54,6 @@ add_subdirectory(http/console)
 
 # daemon
 add_subdirectory(process)
-add_subdirectory(health/process)
+add_subdirectory(daemon/health)
 add_subdirectory(daemon)
 add_subdirectory(proxy)

@@ -1,12 +1,12 @@
 #include "snap/membership_json.h"
 
-#include <nlohmann/json.hpp>
 #include <string_view>
 #include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 
 namespace etcdd::snap {
@@ -79,7 +79,7 @@ void ForEachId(const Json* node, const Visit& visit) {
 // The JSON in the node's value; an empty object where there is none.
 Json ValueOf(const Json* node) {
   if (node == nullptr || !node->is_object()) return Json::object();
-  Json value = Json::parse(node->value("Value", ""), nullptr, /*allow_exceptions=*/false);
+  Json value = base::ParseJson(node->value("Value", ""));
   return value.is_object() ? value : Json::object();
 }
 
@@ -96,7 +96,7 @@ std::vector<std::string> Texts(const Json& object, const char* key) {
 }  // namespace
 
 absl::StatusOr<Membership> ParseMembershipJson(std::string_view json) {
-  const Json document = Json::parse(json, nullptr, /*allow_exceptions=*/false);
+  const Json document = base::ParseJson(json);
   const auto error = absl::DataLossError("a raft snapshot does not tell the members");
   if (!document.is_object() || !document.contains("Root")) return error;
   const Json* const cluster = Find(&document["Root"], "0");

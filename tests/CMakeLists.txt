@@ -5,6 +5,9 @@ if(ETCDD_SANITIZE)
   set(ETCDD_TEST_CASE_OPTIONS)
 endif()
 
+# GoogleTest's macros take much memory.
+set(ETCDD_JOINED_MAX 8)
+
 # The default linker needs seconds for each of the hundred test programs with static libraries.
 find_program(MOLD ld.mold)
 if(MOLD AND ETCDD_STATIC AND NOT CMAKE_CROSSCOMPILING)

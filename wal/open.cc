@@ -6,7 +6,9 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
 #include "server/base/disk/directories.h"
+#include "server/base/disk/disk_budget.h"
 #include "server/base/disk/files.h"
+#include "server/base/disk/write_again.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "wal/record.h"
@@ -44,7 +46,7 @@ absl::Status CutTornTail(base::FileSystem& fs, const Options& options, Segment& 
                          uint64_t valid_end) {
   ETCDD_LOG(kInfo, "repairing", {{"path", segment.path}, {"offset", valid_end}});
   // The evidence first: only then may the original lose it. But the copy must not fill the disk.
-  if (FreeBytes(options) / 2 > options.segment_bytes) {
+  if (base::DivideDisk(FreeBytes(options)).copy_bytes > options.segment_bytes) {
     ETCDD_RETURN_IF_ERROR(base::CopyFile(fs, *segment.file, segment.path + ".broken"));
   }
   ETCDD_RETURN_IF_ERROR(segment.file->Truncate(valid_end));
@@ -82,26 +84,22 @@ absl::StatusOr<Replayed> ReplayAndRepair(base::FileSystem& fs, const Options& op
   return replayed;
 }
 
-// Writes what was read once more. After a failed sync the kernel still shows bytes that are not on
-// the disk, takes them for written, and a later sync succeeds without them.
-absl::Status WriteAgain(base::File& tail, uint64_t end) {
-  constexpr uint64_t kChunkBytes = 1024 * 1024;
-  std::string chunk;
-  for (uint64_t offset = 0; offset < end; offset += chunk.size()) {
-    const auto size = static_cast<size_t>(std::min(kChunkBytes, end - offset));
-    ETCDD_RETURN_IF_ERROR(tail.ReadAt(offset, size, &chunk));
-    if (chunk.size() != size) return absl::DataLossError("a WAL segment became shorter");
-    ETCDD_RETURN_IF_ERROR(tail.WriteAt(offset, chunk));
-  }
-  return absl::OkStatus();
+// The kernel may have dropped pages of a failed sync since the replay, so this checks the result.
+absl::Status WriteTailAgain(Segment& tail, uint64_t end) {
+  ETCDD_RETURN_IF_ERROR(base::WriteAgain(*tail.file, 0, end));
+  const auto ignore = [](const Record&, const RecordPlace&) { return absl::OkStatus(); };
+  ETCDD_ASSIGN_OR_RETURN(const LogEnd now, ScanSegments({&tail, 1}, /*ends_log=*/true, ignore));
+  if (now.offset == end) return absl::OkStatus();
+  return absl::AbortedError(absl::StrCat(tail.path, " has changed while it was read; try again"));
 }
 
 // Makes the tail ready to be written on. It is emptied behind its last record, and the space
 // reserved again: what a torn write left behind a zero length field must not be taken for records
 // once the data reaches it. What stands before is on the disk afterwards.
-absl::Status PrepareTail(const Options& options, base::File& tail, uint64_t end) {
+absl::Status PrepareTail(const Options& options, Segment& segment, uint64_t end) {
+  base::File& tail = *segment.file;
   ETCDD_RETURN_IF_ERROR(tail.Truncate(end));
-  if (!options.unsafe_no_fsync) ETCDD_RETURN_IF_ERROR(WriteAgain(tail, end));
+  if (!options.unsafe_no_fsync) ETCDD_RETURN_IF_ERROR(WriteTailAgain(segment, end));
   ETCDD_RETURN_IF_ERROR(
       ReserveSegment(tail, end, std::max(options.segment_bytes, end), FreeBytes(options)));
   return options.unsafe_no_fsync ? absl::OkStatus() : tail.Sync();
@@ -220,7 +218,8 @@ absl::StatusOr<Wal::Opened> Wal::Open(base::FileSystem& fs, Options options,
   ETCDD_ASSIGN_OR_RETURN(auto segments, OpenFrom(fs, dir, start.index, SegmentAccess::kAppend));
   ETCDD_ASSIGN_OR_RETURN(Replayed replayed,
                          ReplayAndRepair(fs, options, dir, start, segments, visit));
-  ETCDD_RETURN_IF_ERROR(PrepareTail(options, *segments.back().file, replayed.end.offset));
+  ETCDD_RETURN_IF_ERROR(PrepareTail(options, segments.back(), replayed.end.offset));
+  ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir));  // a cut may have ended before this sync
 
   Opened opened;
   opened.wal.reset(new Wal(fs, std::move(options), dir, replayed.summary.metadata,

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
@@ -20,7 +19,9 @@ constexpr uint64_t kLongSyncBytes = 20 << 10;
 // The mean follows about so many syncs. It must outlast the pause between two bursts of large
 // syncs, or the second burst overwrites zeros that were written for small ones.
 constexpr uint64_t kSyncsInMean = 128;
-constexpr char kZeros[64 * 1024] = {};
+// The length of one write. The kernel may cache it as one large page, and adds that whole page to
+// `write_bytes` in /proc/PID/io for each synced append. Shorter writes would cost more CPU.
+constexpr char kZeros[16 * 1024] = {};
 
 uint64_t RoundUpToPage(uint64_t offset) {
   return (offset + kPageBytes - 1) / kPageBytes * kPageBytes;
@@ -105,13 +106,11 @@ std::optional<Prewriter::Range> Prewriter::BeginStep() {
 }
 
 absl::Status Prewriter::WriteZeros(const Range& range) {
-  std::vector<std::string_view> pieces;
-  for (uint64_t left = range.end - range.begin; left > 0;) {
-    const uint64_t size = std::min<uint64_t>(left, sizeof kZeros);
-    pieces.emplace_back(kZeros, static_cast<size_t>(size));
-    left -= size;
+  for (uint64_t at = range.begin; at < range.end;) {
+    const uint64_t size = std::min(range.end - at, sizeof kZeros - at % sizeof kZeros);
+    ETCDD_RETURN_IF_ERROR(file_->WriteAt(at, std::string_view(kZeros, size)));
+    at += size;
   }
-  ETCDD_RETURN_IF_ERROR(file_->WriteAt(range.begin, pieces));
   // Its own sync, so that nobody else's has to carry these pages.
   return file_->Sync();
 }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "server/base/disk/disk_budget.h"
 #include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
 
@@ -82,8 +83,8 @@ absl::StatusOr<std::vector<Segment>> OpenSegments(base::FileSystem& fs, const st
 }
 
 absl::Status ReserveSegment(base::File& file, uint64_t end, uint64_t bytes, uint64_t free_bytes) {
-  constexpr uint64_t kFreeBytesPerReservedByte = 8;
-  const uint64_t reserved = std::min(bytes, end + free_bytes / kFreeBytesPerReservedByte);
+  // The current segment and the next one share the grant.
+  const uint64_t reserved = std::min(bytes, end + base::DivideDisk(free_bytes).optional_bytes / 2);
   ETCDD_RETURN_IF_ERROR(file.Preallocate(reserved));
   return reserved < bytes ? file.Truncate(bytes) : absl::OkStatus();
 }

@@ -1,6 +1,7 @@
 #include "wal/whole_append.h"
 
 #include "server/base/check.h"
+#include "server/base/disk/write_again.h"
 #include "server/base/status_macros.h"
 #include "wal/record.h"
 #include "wal/segment.h"
@@ -18,6 +19,7 @@ absl::Status AppendWhole(base::FileSystem& fs, const std::string& dir, const Sum
   ETCDD_ASSIGN_OR_RETURN(const auto tail,
                          OpenSegments(fs, dir, {log.end.segment}, SegmentAccess::kAppend));
   ETCDD_RETURN_IF_ERROR(tail.front().file->Truncate(log.end.offset));
+  ETCDD_RETURN_IF_ERROR(base::WriteAgain(*tail.front().file, 0, log.end.offset));
   ETCDD_RETURN_IF_ERROR(tail.front().file->Sync());
 
   RecordEncoder encoder(log.end.crc);

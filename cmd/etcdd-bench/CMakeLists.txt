@@ -36,5 +36,5 @@ etcdd_library(
     absl::str_format
     absl::strings)
 add_subdirectory(kubernetes)
-etcdd_binary(NAME etcdd-bench SOURCES main.cc DEPENDS etcdd_bench_kubernetes CLI11::CLI11)
+etcdd_binary(NAME etcdd-bench SOURCES main.cc DEPENDS etcdd_bench_kubernetes etcdd_cli11)
 target_link_libraries(etcdd-bench PRIVATE etcdd_cpu_check)

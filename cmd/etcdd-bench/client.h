@@ -5,6 +5,8 @@
 //
 // Confined to the thread that made it.
 
+#include <google/protobuf/message_lite.h>
+
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -20,10 +22,6 @@
 #include "server/net/dialer.h"
 #include "server/net/http2/grpc_link.h"
 #include "server/net/tls/tls_context.h"
-
-namespace google::protobuf {
-class MessageLite;
-}  // namespace google::protobuf
 
 namespace etcdd::bench {
 

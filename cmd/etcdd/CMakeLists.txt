@@ -38,7 +38,7 @@ etcdd_library(
     etcdd_base
     etcdd_config
   PRIVATE_DEPENDS
-    CLI11::CLI11
+    etcdd_cli11
     etcdd_auth
     etcdd_objects
     etcdd_tls

@@ -1,7 +1,6 @@
 // The flags of the log: where it goes, in which form, and what happens to a file that grows.
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include <set>
 #include <utility>
 #include <vector>
@@ -11,6 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/etcdd/flag_values.h"
 #include "cmd/etcdd/flags.h"
+#include "server/base/json.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::cmd {
@@ -40,7 +40,7 @@ bool IsFile(const std::string& output) {
 
 // --log-rotation-config-json: {"maxsize": megabytes, "maxage": days, "maxbackups": files, ...}.
 absl::StatusOr<base::LogRotation> ParseRotation(const std::string& text) {
-  auto given = nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
+  auto given = base::ParseJson(text);
   if (!given.is_object()) return Invalid("improperly formatted log rotation config: " + text);
   auto object = nlohmann::json::object();
   for (const auto& [key, value] : given.items()) {

@@ -48,6 +48,7 @@ constexpr Gate kGates[] = {
     {"SetMemberLocalAddr", &FeatureGates::set_member_local_addr, false},
     {"FastLeaseKeepAlive", &FeatureGates::fast_lease_keep_alive, true},
     {"PriorityRequest", &FeatureGates::priority_request, false},
+    {"WriteWindow", &FeatureGates::write_window, true},
 };
 
 bool IsGateGroup(const std::string& name) { return name == "AllAlpha" || name == "AllBeta"; }

@@ -23,7 +23,7 @@ constexpr auto kMayDiffer = std::to_array<std::string_view>(
      "leader-priority",
      // Its machine.
      "io-threads", "memory-",
-     // They count at one start. server/health/process/settings_report.h adds what a rejoin needs.
+     // They count at one start. server/daemon/health/settings_report.h adds what a rejoin needs.
      "version", "initial-cluster", "initial-cluster-", "join-secret-file", "discovery-",
      "force-new-cluster", "force-new-cluster-", "take-over-etcd-data",
      "experimental-join-etcd-cluster",
@@ -70,7 +70,7 @@ std::string TextOf(const FlagRow& row, const FlagValues& values) {
   }
 }
 
-// Those with an effect.
+// Those of etcd with an effect. Older releases lack WriteWindow, and would seem to differ.
 std::string EnabledGates(const server::FeatureGates& gates) {
   std::set<std::string> names;
   for (const auto& [name, is_on] : {std::pair("CompactHashCheck", gates.compact_hash_check),

@@ -54,10 +54,10 @@ etcdd_binary(NAME etcddutl
     migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc number_flags.cc
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc
     usage/quota.cc usage/rows.cc failover_command.cc undo/lost/lost_writes_command.cc
-    doctor/checked_overview.cc init/init_command.cc
+    doctor/checked_overview.cc init/init_command.cc set_aside_command.cc
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
     etcdd_member etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport
     etcdd_utl etcdd_flags etcdd_utl_archive etcdd_host etcdd_rocks_backend etcdd_utl_init
-    CLI11::CLI11 OpenSSL::Crypto)
+    etcdd_cli11 OpenSSL::Crypto)
 etcdd_define_version(etcddutl ${ETCDD_BUILD_VERSION})
 target_link_libraries(etcddutl PRIVATE etcdd_cpu_check)

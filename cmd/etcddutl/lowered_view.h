@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "server/membership/cluster_version.h"
 
 namespace etcdd::utl {

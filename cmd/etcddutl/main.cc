@@ -198,6 +198,7 @@ int Main(int argc, char** argv) {
   AddDoctorCommand(app, run, verdict);
   AddResizeCommand(app, run);
   AddFailoverCommand(app, run);
+  AddSetAsideCommand(app, run);
   AddTopCommand(app, run);
   AddConsoleCommand(app, run);
   AddAuditCommand(app, flags.form, run);

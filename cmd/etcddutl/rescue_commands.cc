@@ -111,7 +111,7 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
   ETCDD_RETURN_IF_ERROR(server::CheckNoHiddenFiles(*ThisMachine().fs, dir));
   ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine(), dir));
   ETCDD_ASSIGN_OR_RETURN(const auto note, server::ReadDamageNote(*base::NewPosixFileSystem(), dir));
-  if (note.has_value()) {
+  if (note.has_value() && !note->removed) {
     report.findings.push_back({server::DamageNotePath(dir),
                                "a repair has not ended; the member found: " + note->found, ""});
   }
@@ -144,7 +144,7 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   const server::DataDir from(flags.dir, flags.wal_dir);
   ETCDD_RETURN_IF_ERROR(server::CheckNoHiddenFiles(*fs, from));
   ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report,
-                         backup::Salvage(offline, from, server::DataDir(flags.to), FreeBytes));
+                         backup::Salvage(offline, from, server::DataDir(flags.to)));
   server::WarnIfOwnedByRoot(server::DataDir(flags.to));
   if (form == "json") {
     PrintJson({{"complete", report.lost.empty()},

@@ -12,7 +12,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/datadir/own_dir.h"
-#include "server/datadir/replace_member.h"
+#include "server/datadir/set_aside.h"
 #include "wal/wal.h"
 
 namespace etcdd::utl {

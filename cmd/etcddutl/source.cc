@@ -1,7 +1,5 @@
 #include "cmd/etcddutl/source.h"
 
-#include <filesystem>
-#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -73,17 +71,6 @@ backup::Offline ThisMachine() {
   offline.clock = clock;
   offline.open_backend = [](const std::string& path) { return mvcc::OpenRocksBackend(path, {}); };
   return offline;
-}
-
-absl::StatusOr<uint64_t> FreeBytes(const std::string& path) {
-  std::error_code error;
-  std::filesystem::path there = std::filesystem::absolute(path, error);
-  while (!std::filesystem::exists(there, error) && there.has_relative_path()) {
-    there = there.parent_path();
-  }
-  const std::filesystem::space_info space = std::filesystem::space(there, error);
-  if (error) return absl::InternalError(absl::StrCat(there.string(), ": ", error.message()));
-  return space.capacity == 0 ? UINT64_MAX : space.available;  // some volumes report no size
 }
 
 absl::StatusOr<Source> OpenSource(const backup::Offline& offline, const std::string& path,

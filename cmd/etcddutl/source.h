@@ -9,16 +9,13 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "server/backup/offline.h"
 
 namespace etcdd::utl {
 
 // The world of a command: the machine's disk and clock, RocksDB.
 backup::Offline ThisMachine();
-
-// The free disk space at `path`, which need not exist yet.
-absl::StatusOr<uint64_t> FreeBytes(const std::string& path);
 
 struct Source {
   std::shared_ptr<const void> owner;  // outlives the view

@@ -43,6 +43,7 @@ struct Region {
   uint64_t files = 0;
   uint64_t bytes = 0;
   uint64_t copied_bytes = 0;  // by a rewrite
+  uint64_t growth_bytes = 0;
   uint64_t unmerged_garbage_bytes = 0;
 
   double copied_share() const { return Ratio(copied_bytes, bytes); }
@@ -122,7 +123,8 @@ class Planner {
       if (!table.first_record) continue;
       const bool is_merged = !first_unmerged_ || table.last_key < *first_unmerged_;
       const uint64_t copied_bytes = table.bytes - table.garbage_bytes;
-      if (regions_.empty() || regions_.back().is_merged != is_merged ||
+      if (regions_.empty() || regions_.back().is_merged != is_merged || table.is_kept ||
+          regions_.back().last_table->is_kept ||
           regions_.back().copied_bytes + copied_bytes > region_bytes) {
         std::string first = regions_.empty() ? "" : KeyAfter(regions_.back().last_table->last_key);
         regions_.push_back({.first = std::move(first), .is_merged = is_merged});
@@ -133,6 +135,7 @@ class Planner {
       region.files += table.files;
       region.bytes += table.bytes;
       region.copied_bytes += copied_bytes;
+      region.growth_bytes += table.growth_bytes;
       region.unmerged_garbage_bytes += table.unmerged_garbage_bytes;
     }
   }
@@ -184,7 +187,7 @@ class Planner {
     CleanupStep step{.first = region.first,
                      .last = table.last_key,
                      .cuts = {region.first, KeyAfter(table.last_key)},
-                     .written_bytes = region.copied_bytes};
+                     .written_bytes = region.copied_bytes + region.growth_bytes};
     if (step.written_bytes < std::min(kStepBytesMax, state_.disk_bytes)) return step;
     if (table.split_keys.empty()) return step;
     // RocksDB takes level 0 along, so a split has the cuts and the cost of a merge too.
@@ -220,6 +223,18 @@ uint64_t GarbagePressure::PutBytesPerSecondMax() const {
   if (PacedShare() > 0) return UINT64_MAX;
   // Each second may use half of what is left, so the rate settles at that of the cleanup.
   return std::max(kPutBytesPerSecondMin, (limit_bytes - std::min(limit_bytes, used_bytes)) / 2);
+}
+
+void KeepGrowingTables(uint64_t size_bytes_max, std::vector<TableState>* tables) {
+  uint64_t bytes = 0;
+  for (const TableState& table : *tables) bytes += table.live_bytes() + table.growth_bytes;
+  if (bytes < GrownBytesMax(size_bytes_max)) return;
+  for (TableState& table : *tables) {
+    if (table.growth_bytes == 0) continue;
+    table.is_kept = true;
+    table.pinned_garbage_bytes +=
+        std::exchange(table.garbage_bytes, 0) + std::exchange(table.unmerged_garbage_bytes, 0);
+  }
 }
 
 CleanupPlan PlanCleanup(const CleanupState& state) { return Planner(state).Plan(); }

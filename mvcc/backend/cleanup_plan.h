@@ -35,7 +35,11 @@ struct TableState {
   // These three parts of `bytes` do not overlap.
   uint64_t garbage_bytes = 0;           // a rewrite frees them
   uint64_t unmerged_garbage_bytes = 0;  // their deletions are still in level 0
-  uint64_t pinned_garbage_bytes = 0;    // a view still needs them
+  uint64_t pinned_garbage_bytes = 0;    // a view still needs them, or the table is kept
+  // What a rewrite adds to the live bytes. In the loader's tables, large values compress with the
+  // help of their neighbours. In blob files they do not.
+  uint64_t growth_bytes = 0;
+  bool is_kept = false;  // it must not be rewritten
 
   uint64_t live_bytes() const {
     return bytes - garbage_bytes - unmerged_garbage_bytes - pinned_garbage_bytes;
@@ -81,6 +85,13 @@ struct CleanupPlan {
   bool awaits_disk_space = false;  // a step is due that does not fit on the disk
   GarbagePressure pressure;        // none without a step: slower puts would not help
 };
+
+// The growth of loaded tables never raises the size above this. The rest is for clients' writes.
+inline uint64_t GrownBytesMax(uint64_t size_bytes_max) { return size_bytes_max / 8 * 7; }
+
+// Marks the tables that a rewrite would enlarge as kept, if the live data would otherwise exceed
+// GrownBytesMax. Their garbage stays until all of their records are deleted, or the data fits.
+void KeepGrowingTables(uint64_t size_bytes_max, std::vector<TableState>* tables);
 
 CleanupPlan PlanCleanup(const CleanupState& state);
 

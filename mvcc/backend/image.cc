@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/backend.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/crc32c.h"

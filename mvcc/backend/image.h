@@ -25,8 +25,8 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
 #include "mvcc/backend/buckets.h"
+#include "mvcc/backend/view.h"
 
 namespace etcdd::mvcc {
 

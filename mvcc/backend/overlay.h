@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 
 namespace etcdd::mvcc {
 

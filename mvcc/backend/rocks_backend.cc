@@ -15,7 +15,9 @@
 #include "mvcc/backend/rocks_held_files.h"
 #include "mvcc/backend/rocks_loader.h"
 #include "mvcc/backend/rocks_manifest.h"
+#if ETCDD_MUTEX_SAFE_FILES
 #include "mvcc/backend/rocks_mutex_files.h"
+#endif
 #include "mvcc/backend/rocks_options.h"
 #include "mvcc/backend/rocks_read_places.h"
 #include "mvcc/backend/rocks_reads.h"
@@ -38,6 +40,16 @@ namespace {
 // RocksDB's own figures are asked for after this many written bytes.
 constexpr uint64_t kSizeRefreshBytes = 256ull << 10;
 constexpr uint64_t kDefaultQuotaBytes = 2ull << 30;
+
+uint64_t QuotaOrDefault(std::optional<int64_t> quota_bytes) {
+  return quota_bytes > 0 ? static_cast<uint64_t>(*quota_bytes) : kDefaultQuotaBytes;
+}
+
+// An unknown quota may be full.
+uint64_t SizeBytesMax(std::optional<int64_t> quota_bytes) {
+  if (!quota_bytes) return 0;
+  return *quota_bytes < 0 ? UINT64_MAX : QuotaOrDefault(quota_bytes);
+}
 
 class RocksBatch : public Batch {
  public:
@@ -173,7 +185,7 @@ class RocksBackend : public Backend {
                std::shared_ptr<rocksdb::WriteBufferManager> memtables,
                std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<Health> health,
                std::shared_ptr<RocksSpace> space, std::shared_ptr<CleanerLink> link,
-               TableCuts* cuts, uint64_t quota_bytes, bool keeps_tables)
+               TableCuts* cuts, std::optional<int64_t> quota_bytes, bool keeps_tables)
       : disk_(std::move(disk)),
         db_(std::move(db)),
         families_(families),
@@ -183,11 +195,11 @@ class RocksBackend : public Backend {
         space_(std::move(space)),
         link_(std::move(link)),
         keeps_tables_(keeps_tables),
-        sizes_(db_.get(), families_),
+        sizes_(db_.get(), families_, SizeBytesMax(quota_bytes)),
         cleaner_({.compaction = {db_.get(), families_, space_.get(), cuts, &stop_cleaner_},
                   .sizes = &sizes_,
                   .views = &views_,
-                  .quota_bytes = quota_bytes,
+                  .quota_bytes = QuotaOrDefault(quota_bytes),
                   .flush = [this] { return FlushFamilies(); },
                   .health = [this] { return health_->Get(); },
                   .on_corruption =
@@ -376,9 +388,13 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& dir
 
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
     const std::string& directory, const BackendMemory& memory,
-    const std::shared_ptr<base::HeldPaths>& held, uint64_t quota_bytes) {
+    const std::shared_ptr<base::HeldPaths>& held, std::optional<int64_t> quota_bytes) {
   const std::shared_ptr<rocksdb::FileSystem> files = HeldFiles(held);
+#if ETCDD_MUTEX_SAFE_FILES
   const auto db_files = std::make_shared<MutexSafeFiles>(files, directory);
+#else
+  const auto& db_files = files;
+#endif
   auto link = std::make_shared<CleanerLink>();
   auto disk = std::make_unique<RocksDisk>(
       db_files, [link](bool is_flush) { return link->PacedShare(is_flush); });
@@ -391,7 +407,9 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   auto space = std::make_shared<RocksSpace>(files, directory, db_options.write_buffer_manager);
   db_options.listeners.insert(db_options.listeners.end(), {space, link});
   db_options.env = env;
+#if ETCDD_MUTEX_SAFE_FILES
   db_options.sst_file_manager = MutexSafeFiles::NewSstFileManager(env);
+#endif
   // The process has one pool. A restore test's flush must not pause on the member's only thread.
   env->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::HIGH);
   db_options.create_if_missing = !exists;
@@ -423,9 +441,11 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   auto backend = std::make_unique<RocksBackend>(
       std::move(disk), std::unique_ptr<rocksdb::DB>(db), families, db_options.write_buffer_manager,
       family_options.cache, std::move(health), std::move(space), std::move(link), cuts.get(),
-      quota_bytes == 0 ? kDefaultQuotaBytes : quota_bytes, keeps_tables);
+      quota_bytes, keeps_tables);
+#if ETCDD_MUTEX_SAFE_FILES
   status = db_files->OnOpened();
   if (!status.ok()) return OpenError(directory, status);
+#endif
   ETCDD_RETURN_IF_ERROR(CheckBlobFiles(db, families));
   ETCDD_RETURN_IF_ERROR(CheckFormat(db, families, directory));
   if (!exists) ETCDD_RETURN_IF_ERROR(SyncParent(env, directory));

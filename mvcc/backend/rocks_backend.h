@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -27,9 +28,11 @@ namespace etcdd::mvcc {
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& directory,
                                                           const BackendMemory& memory);
 // The same, with all files reached through `held`. The form above holds `directory` by itself.
-// `quota_bytes` sets the limit for garbage. With 0, the limit is that of the default quota.
+// `quota_bytes` is the value of --quota-backend-bytes, if the caller knows it. It sets the limit
+// for garbage, and how far the cleanup may enlarge loaded data. SizeInUseBytes counts that growth
+// in advance, so it may exceed SizeBytes (ADR 0030).
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
     const std::string& directory, const BackendMemory& memory,
-    const std::shared_ptr<base::HeldPaths>& held, uint64_t quota_bytes = 0);
+    const std::shared_ptr<base::HeldPaths>& held, std::optional<int64_t> quota_bytes = {});
 
 }  // namespace etcdd::mvcc

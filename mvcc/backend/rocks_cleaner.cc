@@ -206,13 +206,21 @@ absl::StatusOr<CleanupPlan> RocksCleaner::MeasureAndPlan() {
     if (absl::IsDataLoss(status)) parts_.on_corruption(status);
     return status;
   }
+  const bool kept_before = std::ranges::any_of(state_.tables, &TableState::is_kept);
   state_.tables = meter_.States(parts_.views->Sequences());
+  KeepGrowingTables(parts_.sizes->size_bytes_max(), &state_.tables);
+  if (!kept_before && parts_.sizes->size_bytes_max() > 0 &&
+      std::ranges::any_of(state_.tables, &TableState::is_kept)) {
+    ETCDD_LOG(kWarn,
+              "the files of a received snapshot keep their garbage, because rewriting them would "
+              "fill the quota; a restored backup may not fit; raise --quota-backend-bytes, or "
+              "delete keys and compact",
+              {{"quota-size-bytes", parts_.sizes->size_bytes_max()}});
+  }
   state_.disk_bytes = std::min(parts_.compaction.space->StepBytes(), failed_step_bytes_);
   CleanupPlan plan = PlanCleanup(state_);
   if (!plan.step) failed_step_bytes_ = UINT64_MAX;
-  uint64_t live_bytes = 0;
-  for (const TableState& table : state_.tables) live_bytes += table.live_bytes();
-  parts_.sizes->OnMeasured(measured_flush_, live_bytes, plan.pressure);
+  parts_.sizes->OnMeasured(measured_flush_, state_.tables, plan.pressure);
   measured_deleted_bytes_ = deleted_bytes;
   has_measured_ = true;
   return plan;

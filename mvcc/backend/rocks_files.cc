@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/disk/disk_budget.h"
 
 namespace etcdd::mvcc {
 namespace {
@@ -46,15 +47,13 @@ void TakeFromOthers(base::HeldPaths& held, const std::string& directory) {
 }
 
 absl::Status CheckSpaceToOpen(rocksdb::Env* env, const std::string& directory) {
-  // Deletes on a full disk may have used a part of the reserve.
-  constexpr uint64_t kNeededBytes = kFreeBytesToOpen / 4;
   uint64_t free_bytes = 0;
   const rocksdb::Status status = env->GetFreeSpace(directory, &free_bytes);
   // What cannot be told is no reason to stay away.
-  if (!status.ok() || free_bytes >= kNeededBytes) return absl::OkStatus();
-  return absl::ResourceExhaustedError(absl::StrCat("No space left on device: ", free_bytes,
-                                                   " bytes are free for ", directory,
-                                                   ", and a start needs ", kNeededBytes));
+  if (!status.ok() || free_bytes >= base::kDiskBytesToStart) return absl::OkStatus();
+  return absl::ResourceExhaustedError(
+      absl::StrCat("No space left on device: ", free_bytes, " bytes are free for ", directory,
+                   ", and a start needs ", base::kDiskBytesToStart));
 }
 
 }  // namespace etcdd::mvcc

@@ -11,9 +11,6 @@
 
 namespace etcdd::mvcc {
 
-// Disk space reserved for the files that a start writes before it can delete any.
-inline constexpr uint64_t kFreeBytesToOpen = 4 << 20;
-
 // Stops RocksDB from deleting the table and blob files that its manifest does not list, as it does
 // on open and close. If the manifest's end is torn, they may hold the only copy of some data. They
 // are then kept, across restarts, until a member has started and flushed the database.

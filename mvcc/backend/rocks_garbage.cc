@@ -57,7 +57,7 @@ absl::Status GarbageMeter::ListTables(const rocksdb::ColumnFamilyMetaData& files
     for (const rocksdb::SstFileMetaData& file : level.files) {
       if (*canceled_) return absl::CancelledError("the database is closed");
       if (!tables_.contains(file.file_number)) {
-        ETCDD_ASSIGN_OR_RETURN(TableContent content, ReadTableContent(options_, file));
+        ETCDD_ASSIGN_OR_RETURN(TableContent content, ReadTableContent(options_, file, *canceled_));
         tables_.emplace(file.file_number, Table{file, std::move(content)});
       }
       tables_.at(file.file_number).level = level.level;
@@ -101,11 +101,14 @@ absl::Status GarbageMeter::Measure(const std::vector<const Table*>& with_deletio
     if (*canceled_) return absl::CancelledError("the database is closed");
     ETCDD_ASSIGN_OR_RETURN(
         const DeletedRecords deleted,
-        FindDeletedRecords(options_, table->file, first, file, table->measured_up_to));
+        FindDeletedRecords(options_, table->file, table->content, file, table->measured_up_to));
     if (deleted.sequence > 0) found.push_back(deleted);
   }
   table->deleted.insert(table->deleted.end(), found.begin(), found.end());
-  for (const DeletedRecords& some : found) table->estimated_bytes += some.uncompressed_bytes;
+  for (const DeletedRecords& some : found) {
+    table->estimated_bytes += some.uncompressed_bytes;
+    table->rewritten_bytes -= std::min(table->rewritten_bytes, some.rewritten_bytes);
+  }
   table->measured_up_to = newest;
   return absl::OkStatus();
 }
@@ -138,9 +141,12 @@ absl::Status GarbageMeter::RecountTable(Table* table) const {
       deleting.push_back(other.file);
     }
   }
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t live, CountLiveBytes(options_, table->file, deleting));
+  ETCDD_ASSIGN_OR_RETURN(const LiveBytes live,
+                         CountLiveBytes(options_, table->file, table->content, deleting));
+  table->rewritten_bytes = live.rewritten_bytes;
   const uint64_t counted =
-      table->file.size - std::min(table->file.size, live + table->content.deletion_bytes);
+      table->file.size -
+      std::min(table->file.size, live.table_bytes + table->content.deletion_bytes);
   uint64_t estimated = 1;
   for (const DeletedRecords& some : table->deleted) estimated += some.table_bytes;
   // Never 0, or a defragmentation would leave the records.
@@ -202,6 +208,12 @@ TableState GarbageMeter::StateOf(const Table& table, const std::multiset<uint64_
   for (const DeletedRecords& some : table.deleted) {
     count(some.table_bytes + some.blob_bytes, table.file.smallest_seqno, some.sequence);
     state.merge_bytes -= std::min(state.merge_bytes, some.table_bytes);
+  }
+  if (content.rewritten_bytes) {
+    const uint64_t common = std::min(state.live_bytes(), table.rewritten_bytes);
+    state.growth_bytes = table.rewritten_bytes - common;
+    // Small values may compress better without large ones between them.
+    state.garbage_bytes += state.live_bytes() - common;
   }
   return state;
 }

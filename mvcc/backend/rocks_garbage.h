@@ -44,6 +44,7 @@ class GarbageMeter {
   struct Table {
     rocksdb::SstFileMetaData file;
     TableContent content;
+    uint64_t rewritten_bytes = content.rewritten_bytes.value_or(0);  // of the live records
     int level = 0;
     uint64_t blob_file_bytes = 0;  // its share of the blob files, with values that no table names
     uint64_t measured_up_to = 0;   // `deleted` covers the deletions up to this sequence number

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <optional>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -265,15 +264,8 @@ class Files final : public rocksdb::FileSystem {
                         IODebugContext*) override {
     const OpenFile directory(held_->Open(path, O_PATH | O_DIRECTORY), path);
     if (directory.fd() < 0) return StatusOf(directory.fd(), "open", path);
-    const std::optional<uint64_t> known = base::VolumeFreeBytes(directory.fd(), false);
-    *bytes = known.value_or(0);
-    if (geteuid() == 0) {
-      // Root may use the reserved blocks, but not those that ext4 keeps for its own metadata.
-      constexpr uint64_t kMetadataBytesMax = 16 << 20;
-      const uint64_t all = base::VolumeFreeBytes(directory.fd(), true).value_or(0);
-      *bytes = std::max(*bytes, all - std::min(all, kMetadataBytesMax));
-    }
-    return known.has_value() ? IOStatus::OK() : IOStatus::NotSupported("statvfs", path);
+    *bytes = base::VolumeFreeBytesOf(directory.fd());
+    return *bytes != UINT64_MAX ? IOStatus::OK() : IOStatus::NotSupported("statfs", path);
   }
 
   IOStatus DeleteFile(const std::string& path, const IOOptions&, IODebugContext*) override {

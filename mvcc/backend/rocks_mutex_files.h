@@ -9,6 +9,9 @@
 //   * It lists the tables and blob files from memory when RocksDB looks for obsolete ones.
 //   * It does not measure new tables for the SstFileManager, nor the free space after ENOSPC.
 //
+// It relies on the order of RocksDB's calls. cmake/library_internals.cmake leaves it out of a build
+// with an untested version.
+//
 // Thread-safe. Private to this folder.
 
 #include <atomic>

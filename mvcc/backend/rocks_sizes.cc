@@ -1,5 +1,6 @@
 #include "mvcc/backend/rocks_sizes.h"
 
+#include <algorithm>
 #include <string>
 
 namespace etcdd::mvcc {
@@ -20,6 +21,13 @@ uint64_t FileBytes(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family) {
 
 }  // namespace
 
+// With the growth, loaded data counts as if clients had written it here. But the growth never fills
+// the quota: what fits in the files is not refused.
+uint64_t RocksSizes::in_use_bytes() const {
+  const uint64_t bytes = in_use_bytes_ + written_bytes_;
+  return std::clamp(GrownBytesMax(size_bytes_max_), bytes, bytes + growth_bytes_);
+}
+
 void RocksSizes::Refresh() {
   const absl::MutexLock lock(&mu_);
   RefreshLocked();
@@ -27,7 +35,7 @@ void RocksSizes::Refresh() {
 
 void RocksSizes::OnLoaded() {
   const uint64_t garbage = IntProperty(db_, families_.key, Properties::kLiveBlobFileGarbageSize);
-  OnMeasured(last_flush(), FileBytes(db_, families_.key) - garbage, {});
+  OnMeasured(last_flush(), {TableState{.bytes = FileBytes(db_, families_.key) - garbage}}, {});
 }
 
 void RocksSizes::OnFlush(uint64_t table, uint64_t bytes) {
@@ -41,12 +49,18 @@ uint64_t RocksSizes::last_flush() const {
   return later_flushes_.empty() ? measured_flush_ : later_flushes_.rbegin()->first;
 }
 
-void RocksSizes::OnMeasured(uint64_t last_flush, uint64_t live_bytes,
+void RocksSizes::OnMeasured(uint64_t last_flush, const std::vector<TableState>& tables,
                             const GarbagePressure& pressure) {
   const absl::MutexLock lock(&mu_);
   later_flushes_.erase(later_flushes_.begin(), later_flushes_.upper_bound(last_flush));
   measured_flush_ = last_flush;
-  live_bytes_ = live_bytes;
+  live_bytes_ = 0;
+  uint64_t growth_bytes = 0;
+  for (const TableState& table : tables) {
+    live_bytes_ += table.live_bytes();
+    growth_bytes += table.growth_bytes;
+  }
+  growth_bytes_ = growth_bytes;
   pressure_ = pressure;
   RefreshLocked();
 }

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
@@ -19,12 +20,16 @@ namespace etcdd::mvcc {
 
 class RocksSizes {
  public:
-  // `db` must outlive this object.
-  RocksSizes(rocksdb::DB* db, Families families) : db_(db), families_(families) { OnLoaded(); }
+  // `db` must outlive this object. At `size_bytes_max`, the member refuses writes.
+  RocksSizes(rocksdb::DB* db, Families families, uint64_t size_bytes_max)
+      : db_(db), families_(families), size_bytes_max_(size_bytes_max) {
+    OnLoaded();
+  }
+  uint64_t size_bytes_max() const { return size_bytes_max_; }
 
   // As in Backend.
   uint64_t all_bytes() const { return all_bytes_ + written_bytes_; }
-  uint64_t in_use_bytes() const { return in_use_bytes_ + written_bytes_; }
+  uint64_t in_use_bytes() const;
   uint64_t put_bytes_per_second_max() const { return put_bytes_per_second_max_; }
   // As in GarbagePressure.
   double paced_share() const { return paced_share_; }
@@ -39,13 +44,15 @@ class RocksSizes {
   // The number of the newest such table.
   uint64_t last_flush() const;
   // Takes a new measurement from the cleaner, which covers the flushes up to `last_flush`.
-  void OnMeasured(uint64_t last_flush, uint64_t live_bytes, const GarbagePressure& pressure);
+  void OnMeasured(uint64_t last_flush, const std::vector<TableState>& tables,
+                  const GarbagePressure& pressure);
 
  private:
   void RefreshLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   rocksdb::DB* const db_;
   const Families families_;
+  const uint64_t size_bytes_max_;
 
   mutable absl::Mutex mu_;
   uint64_t live_bytes_ ABSL_GUARDED_BY(mu_) = 0;
@@ -56,6 +63,7 @@ class RocksSizes {
   std::atomic<uint64_t> written_bytes_ = 0;
   std::atomic<uint64_t> all_bytes_ = 0;
   std::atomic<uint64_t> in_use_bytes_ = 0;
+  std::atomic<uint64_t> growth_bytes_ = 0;
   std::atomic<uint64_t> put_bytes_per_second_max_ = UINT64_MAX;
   std::atomic<double> paced_share_ = 1;
 };

@@ -3,13 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "mvcc/backend/rocks_files.h"
+#include "server/base/disk/disk_budget.h"
 
 namespace etcdd::mvcc {
 namespace {
 
-// A compaction may take three quarters of the spare bytes. The rest is for new writes.
-constexpr uint64_t kTakenPerLeft = 3;
 // A compaction asks for the free space each time that it has written so much.
 constexpr uint64_t kSpaceCheckBytes = 512 << 10;
 // RocksDB repeats a failed compaction every second, which would wear out the disk.
@@ -34,16 +32,12 @@ RocksSpace::RocksSpace(std::shared_ptr<rocksdb::FileSystem> files, std::string d
       directory_(std::move(directory)),
       memtables_(std::move(memtables)) {}
 
-uint64_t RocksSpace::SpareBytes() const {
+uint64_t RocksSpace::StepBytes(uint64_t written_bytes) const {
   uint64_t free = 0;
-  if (!files_->GetFreeSpace(directory_, {}, &free, nullptr).ok()) return UINT64_MAX;
-  // On a full disk the cleanup may use a part of the reserve, or it could never free space.
-  const uint64_t reserve = std::clamp(free / 2, kFreeBytesToOpen / 4, kFreeBytesToOpen);
-  return free - std::min(free, reserve + memtables_->memory_usage());
-}
-
-uint64_t RocksSpace::StepBytes() const {
-  return SpareBytes() / (kTakenPerLeft + 1) * kTakenPerLeft;
+  if (!files_->GetFreeSpace(directory_, {}, &free, nullptr).ok()) free = UINT64_MAX;
+  const base::DiskDemands demands{.memtable_bytes = memtables_->memory_usage(),
+                                  .step_written_bytes = written_bytes};
+  return base::DivideDisk(free, demands).cleanup_bytes;
 }
 
 rocksdb::IOStatus RocksSpace::BeforeWrite(uint64_t bytes) {
@@ -58,15 +52,15 @@ rocksdb::IOStatus RocksSpace::BeforeWrite(uint64_t bytes) {
 }
 
 bool RocksSpace::Allows(uint64_t oldest_table, uint64_t written_bytes) {
-  const uint64_t spare = SpareBytes();
+  const uint64_t granted = StepBytes(written_bytes);
   const absl::Duration now = clock_->Monotonic();
   const absl::MutexLock lock(&mu_);
   std::erase_if(pauses_, [&](const auto& pause) {
-    return now >= pause.second.until || spare > pause.second.too_few_bytes;
+    return now >= pause.second.until || granted > pause.second.too_few_bytes;
   });
   if (pauses_.contains(oldest_table)) return false;
-  if (spare > written_bytes / kTakenPerLeft) return true;
-  pauses_[oldest_table] = {now + kPauseWithoutSpace, spare + written_bytes + written_bytes / 2};
+  if (granted > written_bytes) return true;
+  pauses_[oldest_table] = {now + kPauseWithoutSpace, granted + written_bytes / 3};
   return false;
 }
 

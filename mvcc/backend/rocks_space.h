@@ -27,8 +27,8 @@ class RocksSpace final : public rocksdb::EventListener,
   RocksSpace(std::shared_ptr<rocksdb::FileSystem> files, std::string directory,
              std::shared_ptr<const rocksdb::WriteBufferManager> memtables);
 
-  // How much a compaction may write. Blocks.
-  uint64_t StepBytes() const;
+  // How much a compaction may write in all, if it has written so much. Blocks.
+  uint64_t StepBytes(uint64_t written_bytes = 0) const;
   // Call it before each write to a table or blob file. Only a compaction's thread gets an error.
   static rocksdb::IOStatus BeforeWrite(uint64_t bytes);
 
@@ -49,11 +49,9 @@ class RocksSpace final : public rocksdb::EventListener,
  private:
   struct Pause {
     absl::Duration until;
-    uint64_t too_few_bytes = 0;  // spare ones
+    uint64_t too_few_bytes = 0;  // as StepBytes
   };
 
-  // The free space, without what the next flush and the next start need.
-  uint64_t SpareBytes() const;
   bool Allows(uint64_t oldest_table, uint64_t written_bytes);
 
   const std::shared_ptr<rocksdb::FileSystem> files_;

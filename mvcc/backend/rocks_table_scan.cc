@@ -20,6 +20,11 @@ namespace {
 // From RocksDB's formats: what a blob file adds to each key and value, and a table to each block.
 constexpr uint64_t kBlobHeaderBytes = 32;
 constexpr uint64_t kBlockTrailerBytes = 5;
+// A block repeats the whole key, and notes its offset, once for so many entries.
+constexpr uint64_t kEntriesPerRestart = 16;
+constexpr uint64_t kRestartBytes = 4;
+// Only the tables of SstFileWriter have it.
+constexpr char kLoadedTableProperty[] = "rocksdb.external_sst_file.version";
 
 struct BlobReference {
   uint64_t file = 0;
@@ -65,6 +70,7 @@ class TableCursor {
   std::string_view stored_key() const { return entries_->key().ToStringView(); }
   std::string_view stored_value() const { return entries_->value().ToStringView(); }
   bool is_deletion() const { return entry_.type == rocksdb::kEntryDelete; }
+  bool has_large_value() const { return stored_value().size() >= kBlobBytesMin; }
   // A reference is a type, then the file's number, the offset and the size, all as varints.
   std::optional<BlobReference> blob() const {
     if (entry_.type != rocksdb::kEntryBlobIndex) return std::nullopt;
@@ -97,17 +103,37 @@ class TableCursor {
   std::string sought_;
 };
 
+// RocksDB uses lz4's calls for streams, which find other matches than the simple call.
+uint64_t Lz4Bytes(std::string_view text, std::string* buffer) {
+  const auto size = static_cast<int>(text.size());
+  const int bound = LZ4_compressBound(size);
+  buffer->resize(std::max(buffer->size(), static_cast<size_t>(bound)));
+  LZ4_stream_t stream;
+  LZ4_initStream(&stream, sizeof(stream));
+  const int bytes =
+      LZ4_compress_fast_continue(&stream, text.data(), buffer->data(), size, bound, 1);
+  return base::VarintSize(text.size()) + static_cast<uint64_t>(bytes);
+}
+
 // Compresses some entries as a table does. Neither their number nor their length would tell what
 // they take: the deleted records may be just those that do not compress.
 class CompressedSize {
  public:
-  void Add(const TableCursor& cursor) {
-    const std::string_view key = cursor.stored_key();
-    const auto shared = std::ranges::mismatch(key, last_key_).in1 - key.begin();
-    base::AppendVarint(cursor.stored_value().size(), &block_);
-    block_.append(key.substr(static_cast<size_t>(shared))).append(cursor.stored_value());
+  void Add(const TableCursor& cursor) { Add(cursor.stored_key(), cursor.stored_value()); }
+  void Add(std::string_view key, std::string_view value) {
+    const bool fits = block_.size() + key.size() + value.size() <= kTableBlockBytes;
+    if (!fits && block_.size() > kTableBlockBytes * 9 / 10) EndBlock();
+    if (entries_++ % kEntriesPerRestart == 0) {
+      last_key_.clear();
+      bytes_ += kRestartBytes;
+    }
+    const auto shared =
+        static_cast<size_t>(std::ranges::mismatch(key, last_key_).in1 - key.begin());
+    for (const size_t size : {shared, key.size() - shared, value.size()}) {
+      base::AppendVarint(size, &block_);
+    }
+    block_.append(key.substr(shared)).append(value);
     last_key_ = key;
-    if (block_.size() + cursor.stored_value().size() / 2 >= kTableBlockBytes) EndBlock();
   }
 
   uint64_t Finish() {
@@ -122,24 +148,56 @@ class CompressedSize {
  private:
   void EndBlock() {
     // RocksDB stores a block as it is unless compression saves an eighth.
-    compressed_.resize(block_.size() / 8 * 7);
-    const int size =
-        LZ4_compress_default(block_.data(), compressed_.data(), static_cast<int>(block_.size()),
-                             static_cast<int>(compressed_.size()));
-    bytes_ += kBlockTrailerBytes + (size > 0 ? static_cast<size_t>(size) : block_.size());
+    const uint64_t size = Lz4Bytes(block_, &compressed_);
+    bytes_ += kBlockTrailerBytes + (size <= block_.size() / 8 * 7 ? size : block_.size());
     block_.clear();
+    entries_ = 0;
   }
 
   std::string block_;
   std::string compressed_;
   std::string last_key_;
+  uint64_t entries_ = 0;  // in block_
   uint64_t bytes_ = 0;
 };
+
+// Compresses some entries as a flush or a rewrite does: each large value alone, for a blob file.
+class RewrittenSize {
+ public:
+  void Add(const TableCursor& cursor) {
+    if (!cursor.has_large_value()) return table_.Add(cursor);
+    const uint64_t size = Lz4Bytes(cursor.stored_value(), &compressed_);
+    std::string reference;
+    base::AppendVarint(blob_bytes_, &reference);
+    base::AppendVarint(size, &reference);
+    table_.Add(cursor.stored_key(), reference);
+    blob_bytes_ += kBlobHeaderBytes + cursor.key().size() + size;
+  }
+  uint64_t Finish() { return table_.Finish() + blob_bytes_; }
+
+ private:
+  CompressedSize table_;
+  std::string compressed_;
+  uint64_t blob_bytes_ = 0;
+};
+
+// As TableContent::rewritten_bytes. The caller checks the cursor's status.
+std::optional<uint64_t> MeasureLoadedTable(TableCursor& cursor, const std::atomic<bool>& canceled) {
+  const rocksdb::TableProperties& properties = cursor.properties();
+  if (!properties.user_collected_properties.contains(kLoadedTableProperty)) return std::nullopt;
+  bool valid = cursor.Seek({});
+  while (valid && !canceled && !cursor.has_large_value()) valid = cursor.Next();
+  if (!valid) return std::nullopt;
+  RewrittenSize size;
+  for (valid = cursor.Seek({}); valid && !canceled; valid = cursor.Next()) size.Add(cursor);
+  return size.Finish();
+}
 
 }  // namespace
 
 absl::StatusOr<TableContent> ReadTableContent(const rocksdb::Options& options,
-                                              const rocksdb::SstFileMetaData& table) {
+                                              const rocksdb::SstFileMetaData& table,
+                                              const std::atomic<bool>& canceled) {
   TableCursor cursor(options, table);
   ETCDD_RETURN_IF_ERROR(cursor.status());
   const rocksdb::TableProperties& properties = cursor.properties();
@@ -151,6 +209,9 @@ absl::StatusOr<TableContent> ReadTableContent(const rocksdb::Options& options,
   }
   if (properties.num_deletions == 0 && table.oldest_blob_file_number == 0) {
     content.first_record = table.smallestkey;
+    content.rewritten_bytes = MeasureLoadedTable(cursor, canceled);
+    if (canceled) return absl::CancelledError("the database is closed");
+    ETCDD_RETURN_IF_ERROR(cursor.status());
     return content;
   }
   CompressedSize deletions;
@@ -180,15 +241,16 @@ absl::StatusOr<TableContent> ReadTableContent(const rocksdb::Options& options,
 
 absl::StatusOr<DeletedRecords> FindDeletedRecords(const rocksdb::Options& options,
                                                   const rocksdb::SstFileMetaData& table,
-                                                  const std::string& first,
+                                                  const TableContent& content,
                                                   const rocksdb::SstFileMetaData& deleting,
                                                   uint64_t after) {
   TableCursor deletions(options, deleting);
   std::optional<TableCursor> records;
   CompressedSize size;
+  RewrittenSize rewritten;
   DeletedRecords found;
-  for (bool valid = deletions.Seek(first); valid && deletions.key() <= table.largestkey;
-       valid = deletions.Next()) {
+  for (bool valid = deletions.Seek(*content.first_record);
+       valid && deletions.key() <= table.largestkey; valid = deletions.Next()) {
     if (!deletions.is_deletion() || deletions.entry().sequence <= after) continue;
     if (!records) records.emplace(options, table);
     if (!records->SeekRecord(deletions.entry())) {
@@ -199,29 +261,35 @@ absl::StatusOr<DeletedRecords> FindDeletedRecords(const rocksdb::Options& option
     found.blob_bytes += records->blob().value_or(BlobReference()).bytes;
     found.uncompressed_bytes += records->stored_key().size() + records->stored_value().size();
     size.Add(*records);
+    if (content.rewritten_bytes) rewritten.Add(*records);
   }
   ETCDD_RETURN_IF_ERROR(deletions.status());
   if (records) found.table_bytes = size.ShareOf(table.size, records->properties().data_size);
+  found.rewritten_bytes = rewritten.Finish();
   return found;
 }
 
-absl::StatusOr<uint64_t> CountLiveBytes(const rocksdb::Options& options,
-                                        const rocksdb::SstFileMetaData& table,
-                                        const std::vector<rocksdb::SstFileMetaData>& deleting) {
+absl::StatusOr<LiveBytes> CountLiveBytes(const rocksdb::Options& options,
+                                         const rocksdb::SstFileMetaData& table,
+                                         const TableContent& content,
+                                         const std::vector<rocksdb::SstFileMetaData>& deleting) {
   std::list<TableCursor> deletions;
   for (const auto& other : deleting) deletions.emplace_back(options, other).Seek(table.smallestkey);
   TableCursor cursor(options, table);
   // In the ratio of these two, it does not matter that RocksDB's blocks differ a little from ours.
   CompressedSize all;
   CompressedSize live;
+  RewrittenSize rewritten;
   const auto deletes = [&cursor](TableCursor& other) { return other.Deletes(cursor.entry()); };
   for (bool valid = cursor.Seek({}); valid; valid = cursor.Next()) {
     all.Add(cursor);
-    if (!cursor.is_deletion() && std::ranges::none_of(deletions, deletes)) live.Add(cursor);
+    if (cursor.is_deletion() || std::ranges::any_of(deletions, deletes)) continue;
+    live.Add(cursor);
+    if (content.rewritten_bytes) rewritten.Add(cursor);
   }
   ETCDD_RETURN_IF_ERROR(cursor.status());
   for (const TableCursor& other : deletions) ETCDD_RETURN_IF_ERROR(other.status());
-  return live.ShareOf(table.size, all.Finish());
+  return LiveBytes{live.ShareOf(table.size, all.Finish()), rewritten.Finish()};
 }
 
 }  // namespace etcdd::mvcc

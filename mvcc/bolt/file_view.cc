@@ -1,6 +1,7 @@
 #include "mvcc/bolt/file_view.h"
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/backend.h"
 #include "mvcc/backend/buckets.h"
 #include "server/base/status_macros.h"
 

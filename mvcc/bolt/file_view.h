@@ -7,7 +7,7 @@
 
 #include <memory>
 
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "mvcc/bolt/file_reader.h"
 
 namespace etcdd::bolt {

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "mvcc/index/index_records.h"
 
 namespace etcdd::mvcc {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "mvcc/index/index_journal.h"
 #include "mvcc/index/inventory.h"
 #include "mvcc/index/key_slot.h"

@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "mvcc/index/inventory.h"
 #include "mvcc/index/key_slot.h"
 #include "mvcc/store/hash_kv.h"

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "mvcc/revision.h"
 
 namespace etcdd::mvcc {

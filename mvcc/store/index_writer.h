@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <string>
 
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 
 namespace etcdd::mvcc {
 

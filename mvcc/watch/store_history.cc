@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/backend.h"
 #include "server/base/api_error.h"
 #include "server/base/status_macros.h"
 

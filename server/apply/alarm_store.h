@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 
 namespace etcdd::apply {
 

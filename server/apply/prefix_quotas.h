@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "mvcc/backend/backend.h"
 #include "mvcc/backend/buckets.h"
+#include "mvcc/backend/view.h"
 #include "mvcc/store/store.h"
 #include "mvcc/usage.h"
 #include "server/auth/auth_store.h"

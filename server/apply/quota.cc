@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mvcc/backend/backend.h"
 #include "server/apply/txn_ops.h"
 
 namespace etcdd::apply {

@@ -10,7 +10,7 @@
 #include <functional>
 #include <utility>
 
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 
 namespace etcdserverpb {
 class TxnRequest;

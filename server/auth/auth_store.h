@@ -22,7 +22,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "proto/auth.pb.h"
 #include "server/auth/role_index.h"
 #include "server/auth/token_provider.h"

@@ -1,12 +1,11 @@
 #include "server/auth/jwt_token.h"
 
-#include <nlohmann/json.hpp>
-
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
+#include "server/base/json.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::auth {
@@ -27,7 +26,7 @@ Json FromPart(std::string_view part) {
   if (!absl::WebSafeBase64Unescape(Abseil(part), &text)) {
     return Json(Json::value_t::discarded);
   }
-  Json json = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  Json json = base::ParseJson(text);
   return json.is_object() ? std::move(json) : Json(Json::value_t::discarded);
 }
 

@@ -9,8 +9,8 @@
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
+#include "server/config/file_names.h"
 #include "server/datadir/aside_dir.h"
-#include "server/datadir/file_names.h"
 
 namespace etcdd::backup {
 namespace {
@@ -44,6 +44,7 @@ absl::Status CheckEmpty(base::FileSystem& fs, const server::DataDir& target,
     if (path == base::JoinPath(target.root(), kDraftName) || path == target.LockFile()) continue;
     if (name == server::kKeptMemberName) continue;
     if (name.starts_with(server::kReplacedMemberPrefix)) continue;
+    if (name.starts_with(server::kUnusedMemberPrefix)) continue;
     const bool of_layout = path == target.MemberDir() || path == target.SnapDir() ||
                            (target.WalDir() + "/").starts_with(path + "/") ||
                            base::IsVolume(fs, path);

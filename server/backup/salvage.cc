@@ -18,6 +18,7 @@
 #include "server/backup/data_dir_draft.h"
 #include "server/base/coding.h"
 #include "server/base/disk/files.h"
+#include "server/base/disk/volume.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/datadir/bootstrap_id_file.h"
@@ -280,15 +281,13 @@ class Salvager {
 
 }  // namespace
 
-absl::StatusOr<SalvageReport> Salvage(
-    const Offline& offline, const DataDir& from, const DataDir& to,
-    const std::function<absl::StatusOr<uint64_t>(const std::string& path)>& free_bytes) {
+absl::StatusOr<SalvageReport> Salvage(const Offline& offline, const DataDir& from,
+                                      const DataDir& to) {
   ETCDD_RETURN_IF_ERROR(CheckFree(*offline.fs, "to", to));
   ETCDD_ASSIGN_OR_RETURN(const auto lock, LockUnused(*offline.fs, from));
   Salvager salvager(offline, from, to);
   ETCDD_RETURN_IF_ERROR(salvager.Look());
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t free,
-                         free_bytes(server::BackendHome(*offline.fs, to.SnapDir())));
+  const uint64_t free = base::VolumeFreeBytes(server::BackendHome(*offline.fs, to.SnapDir()));
   if (free < salvager.bytes()) {
     return absl::ResourceExhaustedError(absl::StrCat("No space left on device: ", free,
                                                      " bytes are free for ", to.root(),

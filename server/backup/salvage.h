@@ -7,7 +7,6 @@
 // No member may run on either directory. Blocks, and reads the data several times.
 
 #include <cstdint>
-#include <functional>
 #include <string>
 #include <vector>
 
@@ -28,10 +27,8 @@ struct SalvageReport {
 };
 
 // `to` must be absent or empty. As with Restore, no member can start from it until it is complete.
-// `free_bytes` returns the free disk space at a path. FailedPrecondition: a directory is in use.
-// ResourceExhausted: there is too little disk space.
-absl::StatusOr<SalvageReport> Salvage(
-    const Offline& offline, const server::DataDir& from, const server::DataDir& to,
-    const std::function<absl::StatusOr<uint64_t>(const std::string& path)>& free_bytes);
+// FailedPrecondition: a directory is in use. ResourceExhausted: there is too little disk space.
+absl::StatusOr<SalvageReport> Salvage(const Offline& offline, const server::DataDir& from,
+                                      const server::DataDir& to);
 
 }  // namespace etcdd::backup

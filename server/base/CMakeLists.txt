@@ -13,6 +13,7 @@ etcdd_library(
     disk/held_paths.cc
     disk/posix_file_system.cc
     disk/volume.cc
+    disk/write_again.cc
     disk/write_pacer.cc
     file_system.cc
     log.cc
@@ -35,7 +36,10 @@ etcdd_library(
     threads/thread_pool.cc
     threads/thread_strand.cc
     log/log_sampler.cc
+    json.cc
+    disk/disk_budget.cc
   HEADERS
+    json.h
     abseil.h
     api_error.h
     bytes.h
@@ -47,10 +51,12 @@ etcdd_library(
     crc32c.h
     disk/descriptor.h
     disk/directories.h
+    disk/disk_budget.h
     disk/error_number.h
     disk/files.h
     disk/held_paths.h
     disk/volume.h
+    disk/write_again.h
     disk/write_pacer.h
     failpoint.h
     file_system.h
@@ -68,6 +74,7 @@ etcdd_library(
     random.h
     recent_clock.h
     reply.h
+    retry_elsewhere.h
     reply_pieces.h
     seccomp.h
     status_macros.h

@@ -34,6 +34,9 @@ class File {
   }
   // Makes content and size durable (fdatasync).
   virtual absl::Status Sync() = 0;
+  // Asks the kernel to forget its pages of this range. Pages that wait for a sync stay, and so do
+  // large pages that lie partly outside the range.
+  virtual void DropCache(uint64_t /*offset*/, uint64_t /*size*/) {}
   virtual absl::Status Truncate(uint64_t size) = 0;
   // Makes the file at least `size` bytes long with disk blocks reserved; new bytes read as zero.
   virtual absl::Status Preallocate(uint64_t size) = 0;

@@ -23,6 +23,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 
 namespace etcdd::base {
 
@@ -50,6 +51,12 @@ struct MemoryOwner : std::enable_shared_from_this<MemoryOwner> {
   std::string name;  // the address of a connection
   std::array<int64_t, 2> bytes{};
   int long_requests = 0;  // of a connection: those that may send their rest, until they end
+  // Of a connection: the long replies of its unary calls, by stream, until they are sent.
+  struct LongReply {
+    uint64_t unsent_bytes = 0;
+    absl::Duration changed_at;
+  };
+  absl::flat_hash_map<int32_t, LongReply> long_replies;
   std::shared_ptr<MemoryOwner> user;
   absl::AnyInvocable<void()> disconnect;
 };

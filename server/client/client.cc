@@ -9,6 +9,7 @@
 #include "absl/time/time.h"
 #include "grpc/support/time.h"
 #include "proto/rpc.grpc.pb.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/base/status_macros.h"
 #include "server/config/url.h"
 
@@ -162,6 +163,7 @@ absl::Status Client::CallOnChannel(const Attempt& attempt) {
     context.set_deadline(
         gpr_time_from_micros(absl::ToInt64Microseconds(attempt.timeout), GPR_TIMESPAN));
   }
+  context.AddMetadata(base::kWantsReasonKey, "true");
   if (!token_.empty()) context.AddMetadata("token", token_);
   const grpc::Status result = attempt.run(*channel_, &context);
   absl::Status status(static_cast<absl::StatusCode>(result.error_code()), result.error_message());

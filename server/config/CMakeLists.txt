@@ -12,6 +12,7 @@ etcdd_library(
     backend_dir.h
     config.h
     data_dir.h
+    file_names.h
     peer_secrets.h
     resolve.h
     timeouts.h

@@ -11,7 +11,7 @@
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/datadir/file_names.h"
+#include "server/config/file_names.h"
 
 namespace etcdd::server {
 namespace {

@@ -264,6 +264,7 @@ absl::Status CheckInitialCluster(const Config& config) {
   for (const auto& [url, count] : uses) {
     if (count > 1) return Invalid("initial cluster ", listed, " has duplicate url");
   }
+  if (config.initial_cluster_state == "existing") return absl::OkStatus();
   const std::vector<Url>& advertised = config.initial_advertise_peer_urls;
   for (const Url& url : own->peer_urls) {
     if (std::find(advertised.begin(), advertised.end(), url) == advertised.end()) {

@@ -20,7 +20,6 @@
 #include "server/base/log/log_rotation.h"
 #include "server/config/timeouts.h"
 #include "server/config/url.h"
-#include "server/datadir/file_names.h"
 
 namespace etcdd::server {
 
@@ -76,6 +75,7 @@ struct FeatureGates {
   bool compact_hash_check = false;
   bool set_member_local_addr = false;
   bool priority_request = false;
+  bool write_window = true;  // only etcdd has it
 };
 
 // Where a member without a WAL finds its cluster, when --initial-cluster does not say it: in the
@@ -216,7 +216,7 @@ struct Config {
   std::vector<Url> advertise_client_urls = {DefaultUrl(2379)};
   std::vector<InitialMember> initial_cluster = {{"default", {DefaultUrl(2380)}}};  // by name
   std::string initial_cluster_state = "new";
-  std::string initial_cluster_token = kEtcdClusterName;
+  std::string initial_cluster_token = "etcd-cluster";
   std::string join_secret;  // the content of --join-secret-file; empty: none
   DiscoveryConfig discovery;
   // How long a connection to or from a peer may be silent, or take nothing.
@@ -281,8 +281,9 @@ absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(const std::string
 std::string InitialClusterText(const std::vector<InitialMember>& members);
 
 // The rules for a member that starts without a WAL, on top of Validate: it is listed under its own
-// name, with exactly the peer URLs it advertises, and no URL is listed twice. A restart must not
-// ask: it ignores --initial-cluster (behaviour BOOT-001, BOOT-002). URLs are compared as texts.
+// name, and no URL is listed twice. Unless it joins with `existing`, it is listed with exactly the
+// peer URLs it advertises. A restart must not ask: it ignores --initial-cluster (behaviour
+// BOOT-001, BOOT-002). URLs are compared as texts.
 absl::Status CheckInitialCluster(const Config& config);
 
 }  // namespace etcdd::server

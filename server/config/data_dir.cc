@@ -10,8 +10,8 @@
 #include "absl/strings/strip.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
+#include "server/config/file_names.h"
 #include "server/config/version.h"
-#include "server/datadir/file_names.h"
 
 namespace etcdd::server {
 namespace {
@@ -113,7 +113,8 @@ absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataD
   if (fs.Exists(UnfinishedMarkPath(dir))) {
     return absl::FailedPreconditionError(absl::StrCat(
         "a restore, import or salvage into ", dir.root(), " has not finished. Run it again. If ",
-        "you have put a member's files there since, run `rm ", UnfinishedMarkPath(dir), "`"));
+        "you have put a member's files there since, run `rm ", UnfinishedMarkPath(dir),
+        "`. The same holds for `etcddutl set-aside`"));
   }
   DataDirFindings findings;
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(fs, dir.root()));

@@ -1,7 +1,7 @@
 #pragma once
 
 // Where a member keeps its files: every path in one place, and the question what a directory holds
-// before anything in it is touched. server/datadir/file_names.h lists the files.
+// before anything in it is touched. server/config/file_names.h lists the files.
 //
 // etcd keeps a bbolt file at member/snap/db, which tells the two apart. It would make a new one
 // where it is missing, and go on with our log. It cannot open a directory, and tools that copy the
@@ -19,7 +19,7 @@
 #include "absl/status/statusor.h"
 #include "server/base/disk/files.h"
 #include "server/base/file_system.h"
-#include "server/datadir/file_names.h"
+#include "server/config/file_names.h"
 
 namespace etcdd::server {
 

@@ -29,8 +29,9 @@ struct LogLimits {
   // The places of entries in the files are remembered once for so many bytes; reading one entry
   // means reading up to so many before it.
   uint64_t piece_bytes = 256 << 10;
-  // A member may always have so much of its clients' writes in flight (write_window.h).
-  uint64_t window_bytes_min = 64 << 10;
+  // Of a member's own writes in flight (write_window.h). It is well above `inflight_bytes`, so that
+  // the leader has the next appends ready whenever a follower can take them.
+  uint64_t window_bytes = 48 << 20;
 };
 
 // Limits with which the entries in memory, with those on their way in and out, take about

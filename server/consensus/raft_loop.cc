@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/base/check.h"
+#include "server/base/disk/disk_budget.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/consensus/throttle.h"
@@ -43,7 +44,7 @@ RaftLoop::RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::R
                           parts_.has_puts},
           Throttle::Options{options.tick_interval, options.request_timeout,
                             storage_->limits().unsaved_bytes,
-                            storage_->limits().window_bytes_min})) {
+                            storage_->limits().window_bytes, options.write_window})) {
   storage_->ReadInBackground(parts_.reader, parts_.strand, [this] { OnEntriesRead(); });
 }
 
@@ -80,8 +81,8 @@ void RaftLoop::LimitPuts(uint64_t bytes_per_second, uint64_t allowed_bytes) {
   if (throttle_->next_bytes() > 0) ScheduleDrive();
 }
 
-void RaftLoop::OnApplied(uint64_t term, uint64_t others_bytes) {
-  throttle_->OnApplied(others_bytes);
+void RaftLoop::OnApplied(uint64_t term, absl::Span<const uint64_t> write_ids) {
+  throttle_->OnApplied(write_ids);
   proposals_.OnApplied(term);
   ScheduleDrive();
 }
@@ -134,10 +135,8 @@ raft::ConfState RaftLoop::ApplyConfChange(uint64_t index, const raft::ConfChange
   entry.data = raft::Encode(change);
   const absl::StatusOr<raft::ConfState> state = node_->ApplyConfChange(entry);
   ETCDD_CHECK_MSG(state.ok(), std::string(state.status().message()));
-  // If the last voter forgot that this is committed, it would wait for the removed one's vote.
-  if (change.type == raft::ConfChangeType::kRemoveNode && state->voters.size() == 1) {
-    writer_.RequestSync();
-  }
+  // Voters that forgot in a power cut that this is committed would count on the removed one's vote.
+  if (change.type == raft::ConfChangeType::kRemoveNode) writer_.RequestSync();
   // A leader of etcd or of an earlier release removes itself and names no successor.
   if (change.type == raft::ConfChangeType::kRemoveNode && change.node_id == node_->leader()) {
     parts_.strand->Post(lifetime_.Guard([this, removed = change.node_id] {
@@ -359,7 +358,7 @@ uint64_t RaftLoop::DiskFreeBytes() const {
 void RaftLoop::LimitKeptEntries() {
   const uint64_t index = marked_index_;
   const uint64_t free = free_bytes_at_limit_ = DiskFreeBytes();
-  const uint64_t room = std::min(kKeptFileBytesMax, free / kFreeBytesPerKeptByte);
+  const uint64_t room = std::min(kKeptFileBytesMax, base::DivideDisk(free).optional_bytes);
   const uint64_t by_count = index - std::min(index, options_.catch_up_entries);
   const uint64_t by_size = storage_->FirstWithin(std::min(storage_->limits().catch_up_bytes, room));
   droppable_before_ = std::max(by_count, std::min(index, by_size));
@@ -387,7 +386,8 @@ void RaftLoop::WithholdEntries(uint64_t last) {
 
 bool RaftLoop::MayHold(const std::string& holder, uint64_t first, uint64_t disk_free_bytes) const {
   const uint64_t in_files = storage_->FileBytesFrom(first);
-  if (in_files <= std::min(kHeldFileBytesMax, disk_free_bytes)) return true;
+  const uint64_t granted = base::DivideDisk(disk_free_bytes).backlog_bytes;
+  if (in_files <= std::min(kHeldFileBytesMax, granted)) return true;
   ETCDD_LOG(kWarn,
             "too many entries to keep for a member that takes in a snapshot; if it lags behind, it "
             "will get another one. Fewer writes, or more free disk space, let it catch up",

@@ -50,7 +50,6 @@ class Throttle;
 inline constexpr uint64_t kHeldFileBytesMax = uint64_t{16} << 30;
 // Limits of the log that stays for members that were away (ADR 0009).
 inline constexpr uint64_t kKeptFileBytesMax = uint64_t{8} << 30;
-inline constexpr uint64_t kFreeBytesPerKeptByte = 4;
 // Entries dropped in one turn: freeing a million would hold up everything else.
 inline constexpr uint64_t kReleasedEntriesMax = 50'000;
 // A leader's tick that fires later than this many intervals after it was due is reported.
@@ -84,6 +83,7 @@ struct RaftLoopOptions {
   // A write or sync of the WAL that takes longer counts as stalled.
   absl::Duration stall_timeout = absl::Seconds(1);
   uint64_t catch_up_entries = 0;  // stay behind a snapshot, for members that lag
+  bool write_window = true;       // false: no write waits for it (write_window.h)
 };
 
 class RaftLoop final : public LogRetention {
@@ -132,8 +132,8 @@ class RaftLoop final : public LogRetention {
   void LimitPuts(uint64_t bytes_per_second, uint64_t allowed_bytes);
   Throttle& throttle() { return *throttle_; }
   // The application has answered the proposals of all entries up to one of this term.
-  // `others_bytes`: the clients' writes since the last call that came through other members.
-  void OnApplied(uint64_t term, uint64_t others_bytes);
+  // The writes are those since the last call, of all members, whether or not anybody waited.
+  void OnApplied(uint64_t term, absl::Span<const uint64_t> write_ids);
   // The answer arrives as a ReadState with this context. Without a leader none does: ask again.
   void ReadIndex(base::Bytes context);
   void Step(raft::Message message);

@@ -20,9 +20,7 @@ uint64_t MemoryOf(const raft::Message& message) {
 }  // namespace
 
 Throttle::Throttle(Parts parts, const Options& options)
-    : parts_(std::move(parts)),
-      options_(options),
-      window_(parts_.clock, parts_.owner, options.window_bytes_min) {}
+    : parts_(std::move(parts)), options_(options), window_(options.window_bytes) {}
 
 void Throttle::SetLimits(uint64_t bytes_per_second, uint64_t allowed_bytes) {
   bytes_per_second_ = bytes_per_second;
@@ -74,8 +72,6 @@ void Throttle::Step(raft::Message message) {
 
 void Throttle::OnTick() {
   DropAppendsBefore(parts_.node->term());
-  window_.set_forwards(!leads());
-  window_.OnTick();
   writes_.EraseIf([this](const Write& write) { return !CheckWanted(write); });
   puts_.EraseIf([this](const Put& put) {
     if (put.id != 0) {
@@ -95,8 +91,8 @@ bool Throttle::HoldsAnyUpTo(uint64_t id) const {
 }
 
 uint64_t Throttle::next_bytes() const {
-  if (!puts_.empty()) return puts_.front().bytes();
-  return appends_.empty() ? 0 : NewPutBytes(appends_.front());
+  if (!leads() && !appends_.empty()) return NewPutBytes(appends_.front());
+  return puts_.empty() ? 0 : puts_.front().bytes();
 }
 
 uint64_t Throttle::MemoryBytes() const { return writes_.bytes() + own_put_bytes_ + peer_bytes_; }
@@ -106,22 +102,24 @@ uint64_t Throttle::MemoryBytes() const { return writes_.bytes() + own_put_bytes_
 void Throttle::Propose(uint64_t id, base::Bytes data, std::optional<WriterId> writer) {
   Write write{writer.value_or(WriterId()), id, std::move(data)};
   // A delete may free the space for which the puts in the window wait.
-  if (!writer.has_value() || (!puts_.empty() && !parts_.has_puts(write.data.view()))) {
+  if (!options_.has_window || !writer.has_value() ||
+      (!puts_.empty() && !parts_.has_puts(write.data.view()))) {
     return AddOwn(std::move(write));
   }
-  window_.OnArrival(*writer, write.bytes());
+  const absl::Duration now = parts_.clock->Monotonic();
   // The window may be full of puts that wait for the disk, where this one can pass them.
-  const bool can_pass = !puts_.empty() && !puts_.Contains(*writer) && !writes_.Contains(*writer);
-  if (can_pass || (writes_.empty() && window_.is_open())) {
-    window_.Add(id, write.bytes());
-  } else if (writes_.Contains(*writer) || !window_.TakeAllowance(writer->client, write.bytes())) {
+  const bool can_pass = !puts_.empty() && !puts_.Contains(*writer);
+  if (writes_.empty() && window_.IsOpen(now)) {
+    window_.Add(id, write.bytes(), now);
+  } else if (writes_.Contains(*writer) || !(can_pass || window_.TakeAllowance(write.bytes()))) {
+    if (writes_.empty()) held_counted_at_ = now;
     return writes_.Push(std::move(write));
   }
   AddOwn(std::move(write));
 }
 
 void Throttle::AddOwn(Write write) {
-  if ((!leads() && puts_.empty()) || PassFreely(write.bytes()) ||
+  if ((forwards_puts() && puts_.empty()) || PassFreely(write.bytes()) ||
       !parts_.has_puts(write.data.view())) {
     return parts_.proposals->Add(write.id, std::move(write.data), /*as_leader=*/false);
   }
@@ -135,14 +133,20 @@ bool Throttle::CheckWanted(const Write& write) {
   return false;
 }
 
-void Throttle::Flush() {
-  while (!writes_.empty() && window_.is_open()) {
+void Throttle::FlushWrites() {
+  if (writes_.empty()) return;
+  const absl::Duration now = parts_.clock->Monotonic();
+  held_time_ += now - std::exchange(held_counted_at_, now);
+  while (!writes_.empty() && window_.IsOpen(now)) {
     Write write = writes_.Pop();
     if (!CheckWanted(write)) continue;
-    window_.Add(write.id, write.bytes());
+    window_.Add(write.id, write.bytes(), now);
     AddOwn(std::move(write));
   }
-  window_.EndBatch();
+}
+
+void Throttle::Flush() {
+  FlushWrites();
   FlushPuts();
   // Their requests would hold memory until they time out.
   for (const uint64_t id : std::exchange(unwanted_, {})) {
@@ -187,7 +191,8 @@ void Throttle::AddForwarded(raft::Message message) {
 }
 
 void Throttle::FlushPuts() {
-  while (!puts_.empty() && (!leads() || Pass(puts_.front().bytes()))) {
+  while (!puts_.empty() &&
+         (leads() ? Pass(puts_.front().bytes()) : forwards_puts() || puts_.front().id == 0)) {
     Put put = puts_.Pop();
     if (put.id == 0) {
       peer_bytes_ -= MemoryOf(put.message);

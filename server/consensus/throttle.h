@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "absl/types/span.h"
 #include "raft/raw_node.h"
 #include "server/base/bytes.h"
 #include "server/base/clock.h"
@@ -45,7 +46,8 @@ class Throttle {
     absl::Duration request_timeout;
     // Messages of other members are dropped while so many of their bytes wait.
     uint64_t peer_bytes_max = 0;
-    uint64_t window_bytes_min = 0;
+    uint64_t window_bytes = 0;
+    bool has_window = true;
   };
 
   Throttle(Parts parts, const Options& options);
@@ -61,7 +63,8 @@ class Throttle {
   void Step(raft::Message message);
   // Passes on the proposals that are due.
   void Flush();
-  void OnApplied(uint64_t others_bytes) { window_.OnApplied(others_bytes); }
+  // As in WriteWindow.
+  void OnApplied(absl::Span<const uint64_t> write_ids) { window_.OnApplied(write_ids); }
   // Drops what nobody waits for.
   void OnTick();
   // Removes this member's waiting puts, and returns their ids. They have no effect.
@@ -74,6 +77,9 @@ class Throttle {
   // The rate for which a put has had to wait since the last call, or 0.
   uint64_t TakeEnforcedRate() { return std::exchange(enforced_rate_, 0); }
   uint64_t MemoryBytes() const;
+  uint64_t bytes_in_window() const { return window_.bytes(); }
+  // For how long at least one write has waited for the window. Only grows.
+  absl::Duration held_time() const { return held_time_; }
 
  private:
   struct Write {
@@ -90,6 +96,8 @@ class Throttle {
   };
 
   bool leads() const { return parts_.node->state() == raft::StateType::kLeader; }
+  // A follower that can store no put could not answer one. It holds its own, for TakeOwn.
+  bool forwards_puts() const { return !leads() && allowed_bytes_ > 0; }
   // Both charge the bytes if they return true. The first needs no clock and no parsing.
   bool PassFreely(uint64_t bytes);
   bool Pass(uint64_t put_bytes);
@@ -98,6 +106,7 @@ class Throttle {
   // False: its client has given up. Flush then tells the owner.
   bool CheckWanted(const Write& write);
   void AddOwn(Write write);
+  void FlushWrites();
   void FlushPuts();
   void AddForwarded(raft::Message message);
   void AddAppend(raft::Message append);
@@ -115,6 +124,8 @@ class Throttle {
 
   WriteWindow window_;
   FairQueue<Write> writes_;  // wait for the window
+  absl::Duration held_time_;
+  absl::Duration held_counted_at_;  // valid while writes_ has any
   std::vector<uint64_t> unwanted_;
   FairQueue<Put> puts_;                // wait for the disk
   uint64_t own_put_bytes_ = 0;         // of puts_

@@ -10,7 +10,7 @@
 #include "absl/status/status.h"
 #include "server/config/config.h"
 #include "server/daemon/host.h"
-#include "server/lifecycle/failover/failover.h"
+#include "server/start/archived_history.h"
 #include "server/start/bootstrap.h"
 
 namespace etcdd::server {
@@ -18,9 +18,8 @@ namespace etcdd::server {
 // As joining::View::archive.
 absl::Status ReadArchive(DaemonHost& host, const BackupConfig& config);
 
-// An ArchiveReader. It gives up soon: the archive may be lost with the old site.
-absl::StatusOr<ArchivedHistory> ReadArchivedHistory(DaemonHost& host, const BackupConfig& config,
-                                                    const FailoverRecord& member);
+// Empty without an archive. The reader gives up soon: the archive may be lost with the old site.
+ArchiveReader NewArchiveReader(DaemonHost* host, const BackupConfig& config);
 
 // As RunParts::restore: the newest state, with a raised revision. `memory_limit_bytes` 0:
 // there is no limit.

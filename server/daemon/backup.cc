@@ -11,22 +11,21 @@
 #include "server/backup/objects/store_url.h"
 #include "server/backup/replay/read_chain.h"
 #include "server/backup/replay/verify.h"
+#include "server/base/disk/disk_budget.h"
+#include "server/base/disk/volume.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/threads.h"
-#include "server/health/member/overview.h"
 #include "server/lifecycle/member_run.h"
 #include "server/member/local_member.h"
+#include "server/member/status/overview.h"
 #include "server/os/detached.h"
-#include "server/process/system.h"
 
 namespace etcdd::server {
 namespace {
 
 constexpr uint64_t kPartBytesWithoutQuota = 64 << 20;
-// A proof leaves the member this much of the disk.
-constexpr uint64_t kDiskReserveBytes = 256 << 20;
 constexpr uint64_t kProofUnsyncedBytesMax = 8 << 20;
 
 absl::Time ModificationTime(const std::string& path) {
@@ -36,11 +35,11 @@ absl::Time ModificationTime(const std::string& path) {
 }
 
 absl::Status CheckScratchSpace(const std::string& dir, uint64_t bytes) {
-  const uint64_t free_bytes = DiskFreeBytes(dir);
-  if (free_bytes >= bytes + kDiskReserveBytes) return absl::OkStatus();
+  const uint64_t free_bytes = base::VolumeFreeBytes(dir);
+  if (bytes < base::DivideDisk(free_bytes).scratch_bytes) return absl::OkStatus();
   return absl::ResourceExhaustedError(
       absl::StrCat(dir, " has ", free_bytes, " bytes free, and a proof needs ",
-                   bytes + kDiskReserveBytes, "; make room, or set --backup-scratch-dir"));
+                   bytes + base::kDiskHeadroomBytes, "; make room, or set --backup-scratch-dir"));
 }
 
 absl::StatusOr<std::string> SecretIn(const std::string& key_file) {
@@ -110,7 +109,7 @@ void DaemonBackup::Start(MemberRun* run) {
   source_.emplace(server_, archive::WalFiles{parts_.fs, dir.WalDir(), shipping_.get()},
                   absl::bind_front(&MemberRun::KeepWalFrom, run));
   archiver_.emplace(
-      archive::Context{MakeOptions(), parts_.loop, shipping_.get(), chores_.get(), bulk_.get(),
+      archive::Context{MakeOptions(*run), parts_.loop, shipping_.get(), chores_.get(), bulk_.get(),
                        parts_.background, parts_.clock, parts_.random, store_.get(), &*source_,
                        absl::bind_front(&DaemonBackup::Prove, this), std::move(directory),
                        checks_.get(), [this] { return Peers(); }, [this] { return CheckKeyFile(); },
@@ -182,7 +181,7 @@ std::optional<archive::Status> DaemonBackup::status() const {
   return archiver_->status();
 }
 
-archive::Options DaemonBackup::MakeOptions() const {
+archive::Options DaemonBackup::MakeOptions(const MemberRun& run) const {
   const BackupConfig& config = parts_.config->backup;
   archive::Options options;
   options.retention = config.retention;
@@ -191,7 +190,7 @@ archive::Options DaemonBackup::MakeOptions() const {
   options.ship_interval = config.upload_interval;
   options.backlog_bytes_max = config.backlog_bytes_max;
   options.is_encrypted = !config.key_file.empty();
-  options.forced_new_cluster = parts_.config->force_new_cluster;
+  options.forced_new_cluster = run.has_failed_over();
   options.restore_timeline = config.restore_timeline;
   options.earlier_run = {source_->last_log_index(), server_->raft_term(), log_written_};
   // A file exists about three times while it is shipped or merged, and both happen at once.

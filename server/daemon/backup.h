@@ -65,7 +65,7 @@ class DaemonBackup {
   std::optional<archive::Status> status() const;
 
  private:
-  archive::Options MakeOptions() const;
+  archive::Options MakeOptions(const MemberRun& run) const;
   std::vector<archive::Peer> Peers() const;
   absl::Status CheckKeyFile() const;
   archive::Placement FindPlacement() const;

@@ -3,7 +3,7 @@
 // What a member shows to clients and to monitoring: the listeners of their URLs, and the services
 // and pages behind them. Bound before the member is ready (SRV-001), served once it is.
 // Until then connections wait in the kernel, so clients turn to other members. A member that finds
-// no leader lets them in earlier: it tells what it holds, and refuses the rest.
+// no leader lets them in earlier: it tells what it holds, and sends other callers away.
 //
 //   listen: Listen -> Open (there is a server) -> Serve (it is ready) -> Drain -> Close
 //
@@ -104,6 +104,7 @@ class DaemonClients {
    public:
     void Set(rpc::Dispatcher* next) { next_ = next; }
     MethodKind Classify(std::string_view method) const override { return next_->Classify(method); }
+    Connections connections() const override { return next_->connections(); }
     void Dispatch(std::shared_ptr<rpc::Call> call) override { next_->Dispatch(std::move(call)); }
     void Dispatch(std::shared_ptr<rpc::Stream> stream) override {
       next_->Dispatch(std::move(stream));

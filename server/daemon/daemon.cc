@@ -15,6 +15,7 @@
 #include "server/backup/interop/receive_database.h"
 #include "server/base/clock.h"
 #include "server/base/disk/held_paths.h"
+#include "server/base/disk/volume.h"
 #include "server/base/failpoint.h"
 #include "server/base/file_system.h"
 #include "server/base/log.h"
@@ -30,6 +31,10 @@
 #include "server/daemon/clients.h"
 #include "server/daemon/directory_watch.h"
 #include "server/daemon/disk_space.h"
+#include "server/daemon/health/backup_report.h"
+#include "server/daemon/health/disk_loss.h"
+#include "server/daemon/health/settings_report.h"
+#include "server/daemon/health/settings_watch.h"
 #include "server/daemon/host.h"
 #include "server/daemon/memory.h"
 #include "server/daemon/missing_mount.h"
@@ -43,17 +48,13 @@
 #include "server/daemon/upkeep.h"
 #include "server/datadir/own_dir.h"
 #include "server/discovery/discovery.h"
-#include "server/health/member/overview.h"
-#include "server/health/process/backup_report.h"
-#include "server/health/process/disk_loss.h"
-#include "server/health/process/settings_report.h"
-#include "server/health/process/settings_watch.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/repair.h"
 #include "server/lifecycle/restart_loop.h"
 #include "server/member/cluster/leader_priority.h"
 #include "server/member/etcd_server.h"
+#include "server/member/status/overview.h"
 #include "server/metrics/server_metrics.h"
 #include "server/net/event_loop.h"
 #include "server/os/process_metrics.h"
@@ -95,7 +96,7 @@ class Daemon {
   // `stop_signal` gets the signal that asks the process to stop.
   Daemon(const Config& config, std::shared_ptr<base::HeldPaths> held, RunHistory* history,
          int* stop_signal)
-      : config_(config),
+      : flags_(config),
         dir_(config.data_dir, config.wal_dir),
         held_(std::move(held)),
         history_(history),
@@ -126,7 +127,7 @@ class Daemon {
  private:
   RunEnd EndFailedStart(const absl::Status& error) {
     StopIfLost(held_->Check(), &stop_signal_);
-    const bool access_refused = IsAccessRefused(error);
+    const bool access_refused = IsAccessRefused(error, dir_);
     // After a failed take-over, the operator may want to start etcd again.
     RunEnd end{access_refused ? WithOwnerAdvice(error, dir_) : error, {}, take_over_failed_};
     if (server_ != nullptr) Close();
@@ -141,11 +142,11 @@ class Daemon {
   }
 
   absl::Status Open() {
-    LogStartLine(config_, dir_);
+    LogStartLine(flags_, dir_);
     SetServiceStatus("this member locks and opens its data directory");
     ETCDD_RETURN_IF_ERROR(CheckDisksAreMounted(*fs_, dir_));
     memory_.Log();
-    memory_.LimitRequests(&config_);
+    memory_.WarnOfRequestLimit(flags_);
     ETCDD_ASSIGN_OR_RETURN(connections_max_, MakeRoomForConnections());
     if (config_.memory_lock) ETCDD_RETURN_IF_ERROR(LockMemory());
     ETCDD_RETURN_IF_ERROR(backup_.Open());
@@ -180,12 +181,11 @@ class Daemon {
     parts.memory = memory_.budget();
     parts.open_backend = [this](const std::string& path) {
       const MemoryBudget memory = memory_.budget();
-      const auto quota = static_cast<uint64_t>(std::max<int64_t>(config_.quota_backend_bytes, 0));
       return mvcc::OpenRocksBackend(path, {memory.block_cache_bytes, memory.write_buffer_bytes},
-                                    held_, quota);
+                                    held_, config_.quota_backend_bytes);
     };
     parts.receive_state = [](InstallOptions options, const raft::Snapshot& snapshot) {
-      options.free_bytes = DiskFreeBytes;
+      options.free_bytes = base::VolumeFreeBytes;
       return backup::ReceiveState(std::move(options), snapshot);
     };
     parts.take_over = [this, open_backend = parts.open_backend] {
@@ -194,9 +194,7 @@ class Daemon {
       return release;
     };
     parts.read_archive = [this] { return ReadArchive(host_, config_.backup); };
-    parts.read_archived_history = [this](const FailoverRecord& member) {
-      return ReadArchivedHistory(host_, config_.backup, member);
-    };
+    parts.read_archived_history = NewArchiveReader(&host_, config_.backup);
     parts.restore = [this](const BootstrapOptions& cluster) {
       return RestoreArchive(host_, config_, cluster, memory_.budget().limit_bytes);
     };
@@ -413,7 +411,7 @@ class Daemon {
     ETCDD_LOG(kInfo, "closed etcd server", {{"name", config_.name}, {"data-dir", dir_.root()}});
   }
 
-  Config config_;  // fixed once discovery, if asked for, has answered
+  const Config& flags_;
   const DataDir dir_;
   const std::shared_ptr<base::HeldPaths> held_;
   RunHistory* const history_;
@@ -425,8 +423,9 @@ class Daemon {
   const uint64_t run_id_ = random_->Next();
   base::Metrics metrics_;
   ServerMetrics counts_{&metrics_};
-  DaemonTracing tracing_{config_, *fs_, system_clock_.get(), &metrics_};
-  DaemonMemory memory_{*fs_, config_};
+  DaemonTracing tracing_{flags_, *fs_, system_clock_.get(), &metrics_};
+  DaemonMemory memory_{*fs_, flags_};
+  const Config config_ = memory_.WithRequestLimit(flags_);
   net::EventLoop loop_{&clock_};
   std::unique_ptr<base::Strand> wal_strand_ = base::NewThreadStrand("etcdd-wal");
   std::unique_ptr<base::Strand> wal_background_ = base::NewThreadStrand("etcdd-walnext");
@@ -472,7 +471,7 @@ absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const Damage& dama
   receiving.open_backend = [&held](const std::string& path) {
     return mvcc::OpenRocksBackend(path, kLoadingMemory, held);
   };
-  receiving.free_bytes = DiskFreeBytes;
+  receiving.free_bytes = base::VolumeFreeBytes;
   return repair::Repair(host, config, damage, std::move(receiving));
 }
 

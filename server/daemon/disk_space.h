@@ -11,14 +11,11 @@
 #include <string>
 
 #include "server/base/condition.h"
+#include "server/base/disk/volume.h"
 #include "server/base/strand.h"
 #include "server/os/fresh_reading.h"
 
 namespace etcdd::server {
-
-// The bytes that this process can write at `path`, which need not exist yet. UINT64_MAX: not known.
-// Blocks.
-uint64_t WritableBytes(std::string path);
 
 class DiskSpace {
  public:
@@ -28,7 +25,7 @@ class DiskSpace {
 
   void Start();
   // Blocks. It may be called on any thread, and so may free_bytes.
-  void Measure() { *free_bytes_ = WritableBytes(path_); }
+  void Measure() { *free_bytes_ = base::VolumeFreeBytes(path_); }
   // As last measured; UINT64_MAX: not known.
   uint64_t free_bytes() const { return *free_bytes_; }
   // The disk is almost full unless it has `spare_bytes` and room for a few segments of the WAL.

@@ -137,6 +137,24 @@ bool DaemonHost::AwaitAnswer(absl::FunctionRef<bool()> has_arrived) {
   return true;
 }
 
+Host::Port DaemonHost::ProbePort(const std::vector<std::string>& urls, absl::Duration timeout) {
+  Port port = Port::kClosed;
+  for (const std::string& url : urls) {
+    absl::StatusOr<net::DialTarget> target = net::ParseDialUrl(url);
+    if (!target.ok()) continue;
+    target->tls = false;
+    std::optional<absl::Status> dialled;
+    parts_.loop->RunTurn(absl::ZeroDuration());  // as in Send
+    const auto attempt =
+        dialer_.Dial(*std::move(target), timeout,
+                     [&dialled](net::Dialer::Result result) { dialled = result.status(); });
+    AwaitAnswer([&dialled] { return dialled.has_value(); });
+    if (dialled->ok()) return Port::kOpen;
+    if (!net::IsRefusal(*dialled)) port = Port::kSilent;
+  }
+  return port;
+}
+
 bool DaemonHost::SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) {
   return Await<bool>([a, b] { return LeadToTheSame(a, b); }).value_or(false);
 }

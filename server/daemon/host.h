@@ -65,6 +65,7 @@ class DaemonHost final : public Host {
   void Send(std::vector<std::string> urls, PeerRequest request, absl::Duration timeout,
             PeerClient::Done done) override;
   bool AwaitAnswer(absl::FunctionRef<bool()> has_arrived) override;
+  Port ProbePort(const std::vector<std::string>& urls, absl::Duration timeout) override;
   bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) override;
   void Connect(Identity self) override;
   consensus::Transport* transport() override { return &*transport_; }

@@ -11,6 +11,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
+#include "mvcc/backend/backend.h"
 #include "server/base/log.h"
 #include "server/base/text/kernel_files.h"
 #include "server/base/threads/arenas.h"
@@ -168,17 +169,21 @@ void DaemonMemory::Log() const {
              {"source", allowed.source}});
 }
 
-void DaemonMemory::LimitRequests(Config* config) const {
+Config DaemonMemory::WithRequestLimit(Config config) const {
+  config.request_bytes_max = std::min(config.request_bytes_max, budget().request_bytes_max);
+  return config;
+}
+
+void DaemonMemory::WarnOfRequestLimit(const Config& config) const {
   const MemoryBudget memory = budget();
-  if (config->request_bytes_max <= memory.request_bytes_max) return;
+  if (config.request_bytes_max <= memory.request_bytes_max) return;
   ETCDD_LOG(kWarn,
             "there is too little memory for requests of --max-request-bytes; this member refuses "
             "those above request-bytes-max",
-            {{"max-request-bytes", config->request_bytes_max},
+            {{"max-request-bytes", config.request_bytes_max},
              {"request-bytes-max", memory.request_bytes_max},
              {"limit-bytes", memory.limit_bytes},
-             {"needed-limit-bytes", LimitForRequest(config->request_bytes_max)}});
-  config->request_bytes_max = memory.request_bytes_max;
+             {"needed-limit-bytes", LimitForRequest(config.request_bytes_max)}});
 }
 
 MemoryLimit DaemonMemory::ReadAnnouncedLimit() {

@@ -38,7 +38,8 @@ class DaemonMemory {
   // Writes what was found into the log.
   void Log() const;
   // Lowers the longest request to what this member can hold, and says so.
-  void LimitRequests(Config* config) const;
+  Config WithRequestLimit(Config config) const;
+  void WarnOfRequestLimit(const Config& config) const;
   // Sets what connections to the peer URLs may hold.
   void LimitPeers(base::ClientMemory* peers) const;
   // What is in force. From any thread.

@@ -2,6 +2,7 @@
 
 #include <mntent.h>
 
+#include <algorithm>
 #include <array>
 #include <climits>
 #include <cstdio>
@@ -16,6 +17,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "server/base/disk/files.h"
+#include "server/datadir/member_log.h"
+#include "wal/wal.h"
 
 namespace etcdd::server {
 namespace {
@@ -77,18 +80,31 @@ std::map<std::string, std::string> ConfiguredMountPoints(base::FileSystem& fs) {
   return points;
 }
 
+// A start before the disk was set up leaves files without a write beneath the mount point. A WAL
+// that cannot be read may have writes, and is left to the start.
+bool MayHaveWrites(base::FileSystem& fs, const DataDir& dir, const std::string& directory) {
+  const auto names = fs.List(directory);
+  if (!names.ok() || names->empty() || !wal::Wal::Exists(fs, dir.WalDir())) return false;
+  return ReadLogFacts(fs, dir).value_or(LogFacts()).has_writes;
+}
+
 }  // namespace
 
 absl::Status CheckDisksAreMounted(base::FileSystem& fs, const DataDir& dir) {
   for (const std::string& directory : {dir.SnapDir(), dir.WalDir()}) {
-    // A member that has its files starts, whatever an outdated fstab says.
-    if (const auto names = fs.List(directory); names.ok() && !names->empty()) continue;
     const std::string resolved = WithoutLinks(directory);
     const std::string path = directory.starts_with('/') ? WithOneLastSlash(directory) : resolved;
     for (const auto& [point, file] : ConfiguredMountPoints(fs)) {
       if (point == "/" || (!path.starts_with(point) && !resolved.starts_with(point))) continue;
       const std::set<std::string> mounted = ReadMountPoints("/proc/self/mounts");
-      if (mounted.empty() || mounted.contains(WithoutLinks(point))) continue;
+      // The directory may be on a disk of its own below that point.
+      const std::string place = WithoutLinks(point);
+      const auto covers = [&](const std::string& one) {
+        return one == place || (one.starts_with(place) && resolved.starts_with(one));
+      };
+      if (mounted.empty() || std::ranges::any_of(mounted, covers)) continue;
+      // A member that has its data starts, whatever an outdated fstab says.
+      if (MayHaveWrites(fs, dir, directory)) break;
       return absl::FailedPreconditionError(absl::StrCat(
           directory, " has no data, and ", point, " is in ", file,
           " but is not mounted. Mount that disk. If it is gone for good, remove that entry"));

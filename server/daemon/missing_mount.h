@@ -8,9 +8,9 @@
 
 namespace etcdd::server {
 
-// Fails if the database's or the WAL's directory is empty, and belongs on a file system that
-// /etc/fstab or a mount unit names and that is not mounted. It touches no other mount point,
-// since that may hang.
+// Fails if the database's or the WAL's directory belongs on a file system that /etc/fstab or a
+// mount unit names and that is not mounted, unless it holds what clients have written. It touches
+// no other mount point, since that may hang.
 absl::Status CheckDisksAreMounted(base::FileSystem& fs, const DataDir& dir);
 
 }  // namespace etcdd::server

@@ -54,6 +54,8 @@ void ProbeServer::Run() {
   const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem();
   const auto tls = NewClientListenerTls(fs.get(), config_, clock_->Wall(), /*http2=*/false);
   net::Http1Handler handler = [this](const std::shared_ptr<net::Http1Exchange>& exchange) {
+    // Patroni stays with a member for as long as it answers, even with errors.
+    if (exchange->request().path().starts_with("/v3")) return exchange->Disconnect();
     exchange->Respond(AnswerWithoutServer(exchange->request(), reason_));
   };
   base::ClientMemory memory;

@@ -4,9 +4,9 @@
 #include <cstdint>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/disk/volume.h"
 #include "server/base/log.h"
 #include "server/config/data_dir.h"
-#include "server/daemon/disk_space.h"
 #include "server/daemon/probe_server.h"
 #include "server/process/signals.h"
 
@@ -24,7 +24,7 @@ constexpr uint64_t kFreedBytesMin = 4 << 20;
 int SpaceWait::Wait(const absl::Status& failure) {
   const DataDir dir(config_.data_dir, config_.wal_dir);
   const auto free_bytes = [&dir] {
-    return std::min(WritableBytes(dir.WalDir()), WritableBytes(dir.SnapDir()));
+    return std::min(base::VolumeFreeBytes(dir.WalDir()), base::VolumeFreeBytes(dir.SnapDir()));
   };
   const uint64_t before = free_bytes();
   const absl::Duration began = clock_.Monotonic();

@@ -8,9 +8,8 @@ etcdd_library(
     member_log.cc
     own_dir.cc
     owner.cc
-    replace_member.cc
+    set_aside.cc
     failover_record.cc
-    unused_cluster.cc
     lost_disk.cc
   HEADERS
     aside_dir.h
@@ -19,13 +18,11 @@ etcdd_library(
     directory_id.h
     directory_state.h
     failover_record.h
-    file_names.h
     hidden_files.h
     lost_disk.h
     member_log.h
     own_dir.h
     owner.h
-    replace_member.h
-    unused_cluster.h
+    set_aside.h
   DEPENDS absl::status absl::statusor etcdd_config etcdd_membership etcdd_snap etcdd_start
   PRIVATE_DEPENDS etcdd_apply_wire etcdd_proto etcdd_wal)

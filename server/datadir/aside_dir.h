@@ -10,7 +10,7 @@
 #include "server/base/disk/directories.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
-#include "server/datadir/file_names.h"
+#include "server/config/file_names.h"
 
 namespace etcdd::server {
 

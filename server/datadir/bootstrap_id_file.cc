@@ -7,7 +7,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
-#include "server/datadir/file_names.h"
+#include "server/config/file_names.h"
 #include "wal/wal.h"
 
 namespace etcdd::server {

@@ -1,12 +1,12 @@
 #include "server/datadir/damage_note.h"
 
-#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "server/base/disk/files.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/datadir/file_names.h"
+#include "server/config/file_names.h"
 #include "server/membership/member.h"
 
 namespace etcdd::server {
@@ -22,6 +22,9 @@ constexpr char kStaysLearner[] = "stays-learner";
 constexpr char kNewId[] = "new-member-id";
 constexpr char kCleared[] = "cleared";
 constexpr char kAddedAgain[] = "added-again";
+constexpr char kWasRemoved[] = "removed";
+constexpr char kNewerTerm[] = "newer-term";
+constexpr char kNewerRevision[] = "newer-revision";
 // Only etcdd 0.2 writes these two.
 constexpr char kFormerId[] = "former-member-id";
 constexpr char kAskedToJoin[] = "asked-to-join";
@@ -48,6 +51,11 @@ uint64_t ParseId(const nlohmann::json& note, const char* key) {
   return is_text ? membership::MemberIdFromText(id->get<std::string>()) : 0;
 }
 
+uint64_t ParseCount(const nlohmann::json& note, const char* key) {
+  const auto count = note.value(key, nlohmann::json());
+  return count.is_number_unsigned() ? count.get<uint64_t>() : 0;
+}
+
 }  // namespace
 
 std::string DamageNotePath(const DataDir& dir) {
@@ -57,7 +65,7 @@ std::string DamageNotePath(const DataDir& dir) {
 absl::StatusOr<std::optional<Damage>> ReadDamageNote(base::FileSystem& fs, const DataDir& dir) {
   if (!fs.Exists(DamageNotePath(dir))) return std::nullopt;
   ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(fs, DamageNotePath(dir)));
-  const auto note = nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
+  const auto note = base::ParseJson(text);
   Damage damage;
   damage.part = DamagedPart::kLog;
   damage.found = DamageNotePath(dir) + ", the note about an unfinished repair, is damaged";
@@ -69,8 +77,10 @@ absl::StatusOr<std::optional<Damage>> ReadDamageNote(base::FileSystem& fs, const
   const uint64_t former_id = ParseId(note, kFormerId);
   damage.member_id = former_id != 0 ? former_id : ParseId(note, kMemberId);
   damage.cluster_id = ParseId(note, kClusterId);
-  const auto applied = note.value(kAppliedIndex, nlohmann::json());
-  if (applied.is_number_unsigned()) damage.applied_index = applied.get<uint64_t>();
+  damage.applied_index = ParseCount(note, kAppliedIndex);
+  damage.removed = note.value(kWasRemoved, nlohmann::json()) == true;
+  damage.newer_term = ParseCount(note, kNewerTerm);
+  damage.newer_revision = static_cast<int64_t>(ParseCount(note, kNewerRevision));
   // etcdd 0.2 leaves out what is false.
   if (note.contains(kStaysLearner) || note.contains(kAskedToJoin) || former_id != 0) {
     damage.stays_learner = note.value(kStaysLearner, nlohmann::json()) == true;
@@ -92,6 +102,11 @@ absl::Status WriteDamageNote(base::FileSystem& fs, const DataDir& dir, const Dam
   if (damage.stays_learner.has_value()) note[kStaysLearner] = *damage.stays_learner;
   if (damage.new_id != 0) note[kNewId] = base::LogId(damage.new_id);
   if (damage.added_again) note[kAddedAgain] = true;
+  if (damage.removed && !damage.added_again) {
+    note[kWasRemoved] = true;
+    note[kNewerTerm] = damage.newer_term;
+    note[kNewerRevision] = damage.newer_revision;
+  }
   if (damage.cleared) note[kCleared] = true;
   return base::WriteDurably(
       fs, DamageNotePath(dir),

@@ -4,6 +4,9 @@
 // restart. It tells the next start which corruption to check again, and how far the member has come
 // in rejoining its cluster. The file is removed when the repair is complete.
 //
+// It also records that peers have told the member of its removal, which its own log may never show.
+// Releases up to 1.2 find no corruption for such a note, and delete it.
+//
 // Thread-safe: no state.
 
 #include <cstdint>
@@ -32,10 +35,14 @@ struct Damage {
   std::string found;  // the error's text
   // Peer URLs of each other member, as far as known.
   std::vector<std::vector<std::string>> others;
-  // The next three fields are not saved in the file.
+  // The next two fields are not saved in the file.
   KnownMembers stored;               // from the database, if it could be read
   bool found_while_running = false;  // a start might not find it again
-  bool removed = false;              // the files are intact, but their member was removed
+
+  bool removed = false;  // the files are intact, but their member was removed
+  // Of the cluster of the failover that has removed it; 0: it has seen none.
+  uint64_t newer_term = 0;
+  int64_t newer_revision = 0;
 
   // Whose files are damaged; 0: not known.
   uint64_t member_id = 0;

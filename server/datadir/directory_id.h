@@ -17,7 +17,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
 #include "server/config/data_dir.h"
-#include "server/datadir/file_names.h"
+#include "server/config/file_names.h"
 #include "server/membership/member.h"
 
 namespace etcdd::server {

@@ -3,12 +3,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/check.h"
 #include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
+#include "server/config/file_names.h"
 #include "server/datadir/bootstrap_id_file.h"
 #include "server/datadir/directory_id.h"
-#include "server/datadir/file_names.h"
 #include "server/datadir/hidden_files.h"
 #include "server/datadir/lost_disk.h"
 #include "server/start/damage.h"
@@ -46,7 +47,9 @@ void ReadLogState(base::FileSystem& fs, const Config& config, const DataDir& dir
   const bool has_served = fs.Exists(OwnerPath(dir));
   const bool may_be_leftover =
       state->owner && state->owner->peer_urls.empty() && config.initial_cluster.size() > 1;
-  if (!config.IsAuto() || (has_served && !may_be_leftover)) return;
+  const auto failover = ReadFailoverRecord(fs, dir).value_or(std::nullopt);
+  const bool asks_peers = config.IsAuto() || (failover.has_value() && failover->asks_peers);
+  if (!asks_peers || (has_served && !may_be_leftover)) return;
   absl::StatusOr<LogFacts> log = ReadLogFacts(fs, dir);
   if (!log.ok()) return;  // Bootstrap reports it
   if (!has_served && log->begin_index == 0 && log->last_index == 0) state->log = kEmpty;
@@ -83,6 +86,7 @@ DirectoryState::Note CheckNote(base::FileSystem& fs, const DataDir& dir, Directo
   if (note.cleared) return kRejoins;
   if (note.added_again) return kSettingAside;
   if (note.new_id != 0) return kDeleting;
+  if (note.removed) return kRemoved;
   if (note.part == DamagedPart::kLog) state->problem = CheckLogAgain(fs, dir, note);
   return state->problem.ok() ? kUnconfirmed : kLogFails;
 }
@@ -122,6 +126,18 @@ bool HasUsedFlagUnrecorded(base::FileSystem& fs, const Config& config, const Dat
 
 }  // namespace
 
+void DirectoryState::CheckInvariants() const {
+  ETCDD_CHECK(is_locked || (log == Log::kNone && note == Note::kNone && !owner.has_value()));
+  // Invariant 1.
+  ETCDD_CHECK(!owner || members.member_id == 0 || members.member_id == owner->member_id);
+  ETCDD_CHECK(!owner || !failover || failover->member_id == owner->member_id);
+  // Invariant 2: Log::kNone is what lets a new member start.
+  ETCDD_CHECK(!is_locked || log != Log::kNone || (!had_wal && !owner.has_value()));
+  // Invariant 3: a start may delete a WAL that is Log::kEmpty.
+  ETCDD_CHECK(log != Log::kEmpty || members.last_index == 0);
+  ETCDD_CHECK(!failover || (log == Log::kPresent && !has_stale_failover));
+}
+
 // Directories beside this one do not count: several members may share a parent.
 std::string FindOtherData(base::FileSystem& fs, const DataDir& dir, const DirectoryState& state) {
   std::vector<std::string> paths;
@@ -160,14 +176,20 @@ absl::StatusOr<DirectoryState> ReadDirectory(base::FileSystem& fs, const Config&
   ReadLogState(fs, config, dir, &state);
   ETCDD_RETURN_IF_ERROR(ReadFailoverState(fs, dir, &state));
   state.history = StoredBootstrapId(fs, dir);
+  // To go from `auto` to a cluster of one with a token is a choice, and not a loss of flags.
+  state.has_sought_cluster = fs.Exists(DirectoryIdPath(dir)) &&
+                             (ReadDirectoryId(fs, config) == 0 ||
+                              config.initial_cluster_token == Config().initial_cluster_token);
   state.has_archive = fs.Exists(base::JoinPath(dir.SnapDir(), kTimelineFileName));
   state.has_no_force_mark =
       fs.Exists(NoForceMarkPath(config)) || HasUsedFlagUnrecorded(fs, config, dir, state);
   state.other_data = FindOtherData(fs, dir, state);
   ETCDD_ASSIGN_OR_RETURN(std::optional<Damage> note, ReadDamageNote(fs, dir));
-  if (!note.has_value()) return state;
-  state.noted = *std::move(note);
-  state.note = CheckNote(fs, dir, &state);
+  if (note.has_value()) {
+    state.noted = *std::move(note);
+    state.note = CheckNote(fs, dir, &state);
+  }
+  state.CheckInvariants();
   return state;
 }
 

@@ -66,6 +66,7 @@ struct DirectoryState {
     kLogFails,       // it names the WAL, and reading that fails again
     kDeleting,       // the member has a new id; its files may be half deleted
     kSettingAside,   // it was removed and added again; its files may be half moved
+    kRemoved,        // peers have told the member that it was removed
     kRejoins,        // the old files are gone
   };
 
@@ -89,15 +90,19 @@ struct DirectoryState {
   // There is a failover record that does not count: the failover never took effect, or an older
   // release has ignored the record and served.
   bool has_stale_failover = false;
-  bool has_archive = false;  // the files have a timeline in an archive
+  bool has_sought_cluster = false;  // an earlier start was to join or found one, and made no WAL
+  bool has_archive = false;         // the files have a timeline in an archive
   // The path of a second member directory in or above the data directory; empty: there is none.
   // It keeps StartAction::kJoinOrFound from founding a cluster.
   std::string other_data;
   // The members according to the WAL. Finding them takes a pass over the whole WAL, so this is set
-  // only with `auto`, for a member that may be alone. `voters` is empty if they are not known.
+  // only with `auto` or after a failover, for a member that may be alone. `voters` is empty if they
+  // are not known.
   LogFacts members;
 
   bool HasOneVoter() const { return members.voters.size() == 1; }
+  // Ends the process if the fields contradict each other or the invariants.
+  void CheckInvariants() const;
 };
 
 std::string NoForceMarkPath(const Config& config);

@@ -1,6 +1,5 @@
 #include "server/datadir/failover_record.h"
 
-#include <array>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -10,14 +9,25 @@
 #include "server/base/abseil.h"
 #include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
-#include "server/datadir/file_names.h"
+#include "server/config/file_names.h"
 
 namespace etcdd::server {
 namespace {
 
 // The first line of the file. The second has the removed ids, and each further one a member's URLs.
 // The parser ignores numbers that a later release appends.
-using RecordNumbers = std::array<uint64_t, 11>;
+template <typename Record, typename Visit>
+void ForEachNumber(Record& record, const Visit& visit) {
+  const auto visit_all = [&visit](auto&... numbers) { (visit(numbers), ...); };
+  visit_all(record.stage, record.bump_revisions, record.asks_peers, record.member_id,
+            record.cluster_id, record.bootstrap_id, record.raft_term, record.log_term,
+            record.log_index, record.last_revision, record.archived_revision,
+            record.last_removal_index, record.bump_step, record.highest_revision, record.seen_term,
+            record.seen_index, record.seen_other_entries, record.accepts_later_writes,
+            record.written_at_seconds);
+}
+// 1.2.0 writes only so many.
+constexpr size_t kRecordNumbersMin = 11;
 
 }  // namespace
 
@@ -27,17 +37,8 @@ bool FailoverRecord::IsInEffect(const LogFacts& log) const {
 }
 
 std::string EncodeFailoverRecord(const FailoverRecord& record) {
-  const RecordNumbers numbers = {static_cast<uint64_t>(record.stage),
-                                 record.bump_revisions,
-                                 static_cast<uint64_t>(record.asks_peers),
-                                 record.member_id,
-                                 record.cluster_id,
-                                 record.bootstrap_id,
-                                 record.raft_term,
-                                 record.log_term,
-                                 record.log_index,
-                                 static_cast<uint64_t>(record.last_revision),
-                                 static_cast<uint64_t>(record.archived_revision)};
+  std::vector<uint64_t> numbers;
+  ForEachNumber(record, [&](auto number) { numbers.push_back(static_cast<uint64_t>(number)); });
   std::string text =
       absl::StrCat(absl::StrJoin(numbers, " "), "\n", absl::StrJoin(record.removed_ids, " "));
   for (const auto& urls : record.others) absl::StrAppend(&text, "\n", absl::StrJoin(urls, ","));
@@ -48,26 +49,17 @@ std::optional<FailoverRecord> ParseFailoverRecord(std::string_view text) {
   const std::vector<absl::string_view> lines = absl::StrSplit(Abseil(text), '\n');
   if (lines.size() < 2) return std::nullopt;
   const std::vector<absl::string_view> words = absl::StrSplit(lines[0], ' ');
-  RecordNumbers numbers = {};
-  for (size_t i = 0; i < numbers.size(); ++i) {
-    if (i >= words.size() || !absl::SimpleAtoi(words[i], &numbers[i])) return std::nullopt;
-  }
-  const auto [stage, bump, asks, member, cluster, bootstrap, raft_term, log_term, log_index, last,
-              archived] = numbers;
-  if (stage > static_cast<uint64_t>(FailoverRecord::Stage::kClaimed)) return std::nullopt;
-  FailoverRecord record{static_cast<FailoverRecord::Stage>(stage),
-                        bump,
-                        asks != 0,
-                        member,
-                        cluster,
-                        bootstrap,
-                        {},
-                        {},
-                        raft_term,
-                        log_term,
-                        log_index,
-                        static_cast<int64_t>(last),
-                        static_cast<int64_t>(archived)};
+  FailoverRecord record;
+  bool is_valid = words.size() >= kRecordNumbersMin;
+  size_t at = 0;
+  ForEachNumber(record, [&]<typename Field>(Field& field) {
+    uint64_t number = 0;
+    if (at < words.size()) is_valid &= absl::SimpleAtoi(words[at++], &number);
+    field = static_cast<Field>(number);
+    is_valid &= static_cast<uint64_t>(field) == number;
+  });
+  if (!is_valid || record.stage > FailoverRecord::Stage::kClaimed) return std::nullopt;
+  if (words.size() == kRecordNumbersMin) record.bump_step = record.bump_revisions;
   for (const absl::string_view word : absl::StrSplit(lines[1], ' ', absl::SkipEmpty())) {
     uint64_t id = 0;
     if (!absl::SimpleAtoi(word, &id)) return std::nullopt;

@@ -33,8 +33,8 @@ struct FailoverRecord {
   };
 
   Stage stage = Stage::kPrepared;
-  uint64_t bump_revisions = 0;
-  bool asks_peers = false;  // false: etcd's --force-new-cluster, which asks nobody
+  uint64_t bump_revisions = 0;  // from `last_revision` to the new one; only grows
+  bool asks_peers = false;      // false: etcd's --force-new-cluster, which asks nobody
 
   // The member and its former cluster, as its files had them.
   uint64_t member_id = 0;
@@ -42,12 +42,23 @@ struct FailoverRecord {
   uint64_t bootstrap_id = 0;  // 0: not known
   PeerUrls others;
   std::set<uint64_t> removed_ids;
-  uint64_t raft_term = 0;
-  uint64_t log_term = 0;  // of the last entry
+  uint64_t raft_term = 0;  // or a higher one that a peer or the archive has shown
+  uint64_t log_term = 0;   // of the last entry
   uint64_t log_index = 0;
 
   int64_t last_revision = 0;      // before the bump; 0: the WAL is not applied yet
   int64_t archived_revision = 0;  // the archive's newest; 0: not known
+
+  uint64_t last_removal_index = 0;  // as in LogFacts, before the failover
+  uint64_t bump_step = 0;           // the bump that was asked for
+  int64_t highest_revision = 0;     // that any source has shown, of any history
+  // What the plan has seen, and so what the operator has accepted to lose: the newest entry of the
+  // former cluster, and how many entries the archive had of other histories.
+  uint64_t seen_term = 0;
+  uint64_t seen_index = 0;
+  uint64_t seen_other_entries = 0;
+  bool accepts_later_writes = false;  // also those that reach the archive after the plan
+  int64_t written_at_seconds = 0;     // Unix time; 0: 1.2.0 has written the record
 
   // Whether `log` shows that the other members were removed, and no election was held since.
   bool IsInEffect(const LogFacts& log) const;

@@ -180,6 +180,7 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const DataDir& dir) 
   facts.begin_index = start->index;
   facts.last_index = log->last_index;
   facts.raft_term = std::max(log->hard_state.term, facts.last_term);
+  facts.commit_index = std::max(log->hard_state.commit, start->index);
   UrlsById members;
   if (start->index > 0) {
     auto known = ReadMembers(fs, dir, {start->term, start->index}, &facts);
@@ -191,6 +192,7 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const DataDir& dir) 
     if (is_committed && change.type == raft::ConfChangeType::kRemoveNode) {
       facts.removed_ids.insert(change.node_id);
     }
+    if (change.type == raft::ConfChangeType::kRemoveNode) facts.last_removal_index = index;
     Follow(change, is_committed, &members);
     if (change.type == raft::ConfChangeType::kAddNode) facts.voters.insert(change.node_id);
   }
@@ -198,6 +200,41 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const DataDir& dir) 
   facts.own_urls = members[facts.member_id];
   facts.others = Without(std::move(members), facts.member_id);
   return facts;
+}
+
+absl::Status ReplayLog(base::FileSystem& fs, const DataDir& dir, uint64_t applied_index,
+                       absl::FunctionRef<absl::Status(const raft::Entry&)> apply) {
+  const auto start = wal::NewestSnapshotRecord(fs, dir.WalDir());
+  if (!start.ok()) return LogDamage(start.status());
+  if (start->index > applied_index) {
+    return absl::DataLossError(absl::StrCat("the database ends at index ", applied_index,
+                                            ", and the WAL begins after index ", start->index));
+  }
+  // For each index, the number of the last record that has it. Terms would not tell: a failover
+  // replaces entries within their term.
+  std::vector<uint64_t> records;
+  uint64_t number = 0;
+  const auto note = [&](const wal::EntryView& entry, const wal::Place&) {
+    ++number;
+    records.resize(entry.index - std::min(entry.index, applied_index));
+    if (!records.empty()) records.back() = number;
+  };
+  const auto log = wal::ReadLog(fs, dir.WalDir(), *start, note);
+  if (!log.ok()) return LogDamage(log.status());
+  records.resize(log->last_index - std::min(log->last_index, applied_index));
+
+  absl::Status status;
+  size_t next = number = 0;
+  const auto take = [&](const wal::EntryView& entry, const wal::Place&) {
+    if (!status.ok() || next == records.size() || ++number != records[next]) return;
+    ++next;
+    status = apply({static_cast<raft::EntryType>(entry.type), entry.term, entry.index,
+                    base::Bytes::Copy(entry.data)});
+  };
+  ETCDD_RETURN_IF_ERROR(LogDamage(wal::ReadLog(fs, dir.WalDir(), *start, take).status()));
+  if (!status.ok() || next == records.size()) return status;
+  return LogDamage(absl::DataLossError(
+      absl::StrCat("the WAL in ", dir.WalDir(), " lacks entry ", applied_index + next + 1)));
 }
 
 absl::Status CheckLogAgain(base::FileSystem& fs, const DataDir& dir, const Damage& damage) {

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "raft/types.h"
@@ -32,6 +33,9 @@ struct LogFacts {
   uint64_t last_index = 0;
   uint64_t last_term = 0;  // of that entry
   uint64_t raft_term = 0;  // the member's current term
+  uint64_t commit_index = 0;
+  // The last entry after `begin_index` that removes a member; 0: there is none.
+  uint64_t last_removal_index = 0;
   // False: the log begins with the first entry, and no client has stored anything.
   bool has_writes = true;
   // The peer URLs of the other members.
@@ -50,6 +54,11 @@ struct LogFacts {
 // Reads the WAL from its newest snapshot to its end. If the WAL is corrupt, returns an error for
 // which PartDamagedBy gives kLog.
 absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const DataDir& dir);
+
+// Passes the entries after `applied_index` to `apply`, in order, until that fails. It leaves out
+// those that later records have replaced. Errors of the WAL are those of ReadLogFacts.
+absl::Status ReplayLog(base::FileSystem& fs, const DataDir& dir, uint64_t applied_index,
+                       absl::FunctionRef<absl::Status(const raft::Entry&)> apply);
 
 // Checks whether a WAL that was reported as corrupt really is. Reads every segment, also those that
 // a start skips. Returns OK if the WAL is intact and has all entries that the member has applied or

@@ -4,16 +4,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/disk/directories.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/file_system.h"
 #include "server/base/log.h"
+#include "server/config/backend_dir.h"
 
 namespace etcdd::server {
 namespace {
@@ -110,9 +113,20 @@ std::shared_ptr<base::HeldPaths> HoldDataDir(const DataDir& dir) {
   });
 }
 
-// RocksDB and the reading of its manifest keep only the text of the system's error.
-bool IsAccessRefused(const absl::Status& status) {
-  return absl::StrContains(status.message(), "Permission denied");
+bool IsAccessRefused(const absl::Status& status, const DataDir& dir) {
+  if (absl::IsPermissionDenied(status) || base::HasErrno(status, EACCES)) return true;
+  // RocksDB drops the system's error number, so the system is asked again.
+  const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem();
+  const absl::StatusOr<BackendDir> database = CurrentBackendDir(*fs, dir.SnapDir());
+  if (!database.ok()) return base::HasErrno(database.status(), EACCES);
+  const auto is_closed = [&database](const std::string& name) {
+    return name != base::kLostAndFound &&
+           IsRefused(base::JoinPath(database->path, name), name == "LOCK" ? R_OK | W_OK : R_OK);
+  };
+  return IsRefused(database->exists ? database->path : ParentOf(database->path),
+                   R_OK | W_OK | X_OK) ||
+         std::ranges::any_of(fs->List(database->path).value_or(std::vector<std::string>()),
+                             is_closed);
 }
 
 absl::Status WithOwnerAdvice(const absl::Status& status, const DataDir& dir) {

@@ -17,8 +17,9 @@ namespace etcdd::server {
 // there, so that certificates can be renewed and etcd's former files be deleted under a member.
 std::shared_ptr<base::HeldPaths> HoldDataDir(const DataDir& dir);
 
-// Whether the system refused access somewhere on the way to `status`. Such files are not damaged.
-bool IsAccessRefused(const absl::Status& status);
+// Whether the system refused access on the way to `status`, or refuses it to the database in `dir`.
+// Such files are not damaged.
+bool IsAccessRefused(const absl::Status& status, const DataDir& dir);
 // `status` and the command that lets this process use `dir`, if another user's files are in the
 // way.
 absl::Status WithOwnerAdvice(const absl::Status& status, const DataDir& dir);

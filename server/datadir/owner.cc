@@ -1,15 +1,15 @@
 #include "server/datadir/owner.h"
 
-#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "proto/wal_metadata.pb.h"
 #include "server/base/disk/files.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/datadir/file_names.h"
+#include "server/config/file_names.h"
 #include "server/membership/member.h"
 #include "server/start/damage.h"
 #include "wal/replay.h"
@@ -136,7 +136,7 @@ absl::StatusOr<std::optional<Owner>> FindStorageOwner(base::FileSystem& fs, cons
   if (absl::IsDataLoss(content.status())) return std::nullopt;
   ETCDD_RETURN_IF_ERROR(content.status());
   const std::string text = base::WithoutChecksum(*content).value_or("");
-  const auto object = nlohmann::json::parse(text, nullptr, false);
+  const auto object = base::ParseJson(text);
   if (!object.is_object()) return std::nullopt;
   FileLocation place;
   absl::CUnescape(object.value("data-dir", ""), &place.data_dir);

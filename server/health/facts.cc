@@ -16,6 +16,8 @@ MemberFacts FactsFromReply(const v1::MemberOverview& member, uint64_t due_index)
   for (const v1::Link& link : vitals.links()) {
     if (link.error().empty()) facts.reaches.push_back(link.member_id());
   }
+  facts.applied_index = vitals.applied_index();
+  facts.cannot_serve = vitals.cannot_serve() || vitals.disk_is_stalled() || vitals.disk_is_full();
   facts.is_behind = facts.reports_faults && vitals.applied_index() < due_index;
   facts.disk_is_stalled = vitals.disk_is_stalled();
   facts.disk_is_slow = vitals.disk_is_slow();

@@ -26,6 +26,8 @@ struct MemberFacts {
   bool reports_faults = false;    // it is reachable, and runs etcdd 1.0 or later
   std::vector<uint64_t> reaches;  // the members to which its links work
 
+  uint64_t applied_index = 0;
+  bool cannot_serve = false;  // or only reads and deletes, because its disk is full
   bool is_behind = false;
   bool has_corruption_alarm = false;
   bool disk_is_stalled = false;

@@ -31,6 +31,7 @@ class AmendedExchange : public net::Http1Exchange {
   }
   bool Write(std::string chunk) override { return inner_->Write(std::move(chunk)); }
   bool WriteChunk(net::OutputBuffer* chunk) override { return inner_->WriteChunk(chunk); }
+  void Disconnect() override { inner_->Disconnect(); }
   void End() override { inner_->End(); }
   void OnWritable(absl::AnyInvocable<void()> callback) override {
     inner_->OnWritable(std::move(callback));

@@ -12,7 +12,7 @@
 namespace etcdd::http {
 namespace {
 
-constexpr char kJson[] = "application/json";
+constexpr char kJsonType[] = "application/json";
 
 // {"code":5,"message":"..."}
 std::string ErrorJson(const absl::Status& status) {
@@ -54,7 +54,7 @@ std::string ErrorLine(const absl::Status& status) {
 net::Http1Response ErrorAnswer(const absl::Status& status) {
   net::Http1Response response;
   response.status = HttpStatusOf(status.code());
-  response.content_type = kJson;
+  response.content_type = kJsonType;
   if (response.status == 401) {
     // A header is one line.
     std::string text(status.message());
@@ -73,7 +73,7 @@ net::Http1Response StreamErrorAnswer(const absl::Status& status) {
 
 net::Http1Response OkAnswer(std::string body) {
   net::Http1Response response;
-  response.content_type = kJson;
+  response.content_type = kJsonType;
   response.headers.emplace_back("Grpc-Metadata-Content-Type", "application/grpc");
   response.body = std::move(body);
   return response;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/base/retry_elsewhere.h"
 #include "server/http/gateway_answer.h"
 #include "server/http/long_answer.h"
 
@@ -55,6 +56,7 @@ void GatewayCall::Finish(absl::Status status, base::Reply reply) {
   on_cancel_ = nullptr;
   auto exchange = TakeExchange();
   if (exchange == nullptr) return;
+  if (base::IsRetryElsewhere(status)) return exchange->Disconnect();
   if (!status.ok()) return exchange->Respond(ErrorAnswer(status));
   if (reply.size() > kShortReplyBytesMax) {
     const auto self = shared_from_this();  // the exchange lets go of it

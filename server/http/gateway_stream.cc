@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/base/retry_elsewhere.h"
 #include "server/base/status_macros.h"
 #include "server/http/gateway_answer.h"
 
@@ -146,6 +147,7 @@ void GatewayStream::Finish(absl::Status status) {
   Close();
   // The handler is what called: it hears of the end later.
   parts_.strand->Post([self = shared_from_this()] { self->TellDone(); });
+  if (!started_ && base::IsRetryElsewhere(status)) return exchange->Disconnect();
   if (!started_ && !status.ok()) return exchange->Respond(StreamErrorAnswer(status));
   if (!started_) exchange->StartStream(OkAnswer({}));
   if (!status.ok()) exchange->Write(ErrorLine(status));

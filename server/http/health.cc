@@ -1,25 +1,25 @@
 #include "server/http/health.h"
 
 #include <algorithm>
+#include <initializer_list>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/http/health_text.h"
 #include "server/http/response.h"
-#include "server/member/cluster/standbys.h"
 #include "server/member/local_member.h"
 #include "server/member/requests/reads.h"
-#include "server/member/status/disk_watch.h"
+#include "server/member/status/serving.h"
 
 namespace etcdd::http {
 namespace {
 
 using server::LocalMember;
+using server::Obstacle;
 using Exchange = std::shared_ptr<net::Http1Exchange>;
 
 constexpr std::string_view kSerializableRead = "serializable_read";
@@ -27,7 +27,6 @@ constexpr std::string_view kLinearizableRead = "linearizable_read";
 constexpr std::string_view kDataCorruption = "data_corruption";
 constexpr std::string_view kNonLearner = "non_learner";
 constexpr std::string_view kDisk = "disk";
-constexpr char kStandbyDiffers[] = "this standby holds other data than the voters";
 
 absl::string_view View(std::string_view text) { return {text.data(), text.size()}; }
 
@@ -66,9 +65,18 @@ std::optional<std::string_view> FirstAlarm(const LocalMember& server,
   return std::nullopt;
 }
 
+// The text of the first of these obstacles that the member has.
+std::optional<std::string> ReasonOf(const LocalMember& server,
+                                    std::initializer_list<Obstacle> obstacles) {
+  for (const Obstacle obstacle : obstacles) {
+    const absl::Status status = server.serving().Check(obstacle);
+    if (!status.ok()) return std::string(status.message());
+  }
+  return std::nullopt;
+}
+
 std::optional<std::string> DiskFailure(const LocalMember& server) {
-  if (auto stall = server.disk().Stall()) return stall;
-  return server.standbys().LackOfSpace();
+  return ReasonOf(server, {Obstacle::kDiskStalled, Obstacle::kDiskFull, Obstacle::kStandbyFull});
 }
 
 // Checks under way for one request. Owned by the callbacks of its checks.
@@ -99,7 +107,7 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
   void Begin(size_t i) {
     const std::string_view name = checks_[i].name;
     if (name == kDataCorruption) {
-      if (server_->standbys().is_corrupt()) return End(i, kStandbyDiffers);
+      if (auto reason = ReasonOf(*server_, {Obstacle::kCorrupt})) return End(i, reason);
       return End(i, server_->alarms().Active(apply::kAlarmCorrupt)
                         ? std::optional<std::string>("alarm activated: CORRUPT")
                         : std::nullopt);
@@ -112,11 +120,10 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
     }
     if (name == kDisk) return End(i, DiskFailure(*server_));
     ETCDD_CHECK(name == kSerializableRead || name == kLinearizableRead);
-    const bool is_refused = name == kLinearizableRead ? server_->leadership().IsCutOff()
-                                                      : page_ == "readyz" && !server_->ready();
-    if (is_refused) {
-      return End(i, std::string(base::ApiErrorText(base::ErrorId::kNoLeader)));
-    }
+    const std::optional<std::string> reason =
+        name == kLinearizableRead ? ReasonOf(*server_, {Obstacle::kNoLeader, Obstacle::kBehind})
+                                  : ReasonOf(*server_, {Obstacle::kStarting});
+    if (reason.has_value() && page_ == "readyz") return End(i, reason);
     Read(reads_, name == kSerializableRead,
          [self = shared_from_this(), i](absl::Status status, std::string) {
            self->End(i, status.ok() ? std::nullopt
@@ -174,12 +181,9 @@ void ServeHealth(LocalMember* server, server::Reads* reads, const Target& target
   const std::vector<std::string> serializable_values = target.Values("serializable");
   const bool serializable =
       !serializable_values.empty() && serializable_values.front() == "true";
-  if (!serializable && server->standbys().is_corrupt()) {
-    return AnswerHealth(server, *exchange, kStandbyDiffers);
-  }
-  if (const auto lack = server->standbys().LackOfSpace(); lack && !serializable) {
-    return AnswerHealth(server, *exchange, *lack);
-  }
+  const std::optional<std::string> reason =
+      ReasonOf(*server, {Obstacle::kCorrupt, Obstacle::kDiskFull, Obstacle::kStandbyFull});
+  if (reason.has_value() && !serializable) return AnswerHealth(server, *exchange, *reason);
   if (!serializable && !server->expects_leader()) {
     ETCDD_LOG(kWarn, "serving /health false; no leader");
     return AnswerHealth(server, *exchange, "RAFT NO LEADER");

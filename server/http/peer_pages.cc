@@ -1,7 +1,6 @@
 #include "server/http/peer_pages.h"
 
 #include <charconv>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 #include <utility>
@@ -14,9 +13,9 @@
 #include "server/base/abseil.h"
 #include "server/base/api_error.h"
 #include "server/base/failpoint.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
-#include "server/health/member/overview.h"
 #include "server/http/pages.h"
 #include "server/http/response.h"
 #include "server/images/snapshot_provider.h"
@@ -26,6 +25,7 @@
 #include "server/member/leases/leases.h"
 #include "server/member/replacement.h"
 #include "server/member/requests/maintenance.h"
+#include "server/member/status/overview.h"
 #include "server/member/status/top.h"
 #include "server/membership/peer_hash.h"
 
@@ -214,7 +214,7 @@ void PeerPages::ServeHashKv(Exchange exchange) const {
   if (!asked.empty() && asked != own) {
     return exchange->Respond(ErrorText(412, "cluster ID mismatch"));
   }
-  const auto body = nlohmann::json::parse(request.body, nullptr, /*allow_exceptions=*/false);
+  const auto body = base::ParseJson(request.body);
   if (!body.is_object()) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
   // If the hash differed, etcd and earlier releases would raise the alarm or refuse to start.
   if (parts_.member->is_standby() && !body.contains(membership::kHashStandbyKey)) {
@@ -248,7 +248,7 @@ void PeerPages::ServeHashKv(Exchange exchange) const {
 
 // {"member":"8e9e05c52164694d","index-min":100,"of-leader":true}. 202: the image comes by itself.
 void PeerPages::ServeImageRequest(Exchange exchange) const {
-  const auto body = nlohmann::json::parse(exchange->request().body, nullptr, false);
+  const auto body = base::ParseJson(exchange->request().body);
   const bool valid = body.is_object() && body.contains("member") && body["member"].is_string() &&
                      body.contains("index-min") && body["index-min"].is_number_unsigned() &&
                      body.contains("of-leader") && body["of-leader"].is_boolean();

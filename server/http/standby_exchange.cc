@@ -4,8 +4,8 @@
 
 #include "absl/time/time.h"
 #include "server/http/amended_exchange.h"
-#include "server/member/cluster/standbys.h"
 #include "server/member/local_member.h"
+#include "server/member/status/serving.h"
 
 namespace etcdd::http {
 namespace {
@@ -30,8 +30,10 @@ class StandbyExchange final : public AmendedExchange,
 
  private:
   bool HasTrouble() const {
-    return !member_.stopped() && (!member_.has_leader() || member_.standbys().is_corrupt() ||
-                                  member_.standbys().LackOfSpace().has_value());
+    using enum server::Obstacle;
+    const server::Serving& serving = member_.serving();
+    return !member_.stopped() &&
+           (!serving.follows_cluster() || serving.Has(kCorrupt) || serving.Has(kStandbyFull));
   }
   void SendResponse() { AmendedExchange::Respond(std::move(response_)); }
 

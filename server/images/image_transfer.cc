@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/backend.h"
 #include "mvcc/backend/image.h"
 #include "mvcc/backend/overlay.h"
 #include "mvcc/bolt/file_stream.h"

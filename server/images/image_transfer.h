@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "server/consensus/transport.h"
 
 namespace etcdd::server {

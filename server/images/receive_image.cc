@@ -1,6 +1,5 @@
 #include "server/images/receive_image.h"
 
-#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -8,6 +7,7 @@
 #include "absl/time/time.h"
 #include "mvcc/backend/backend.h"
 #include "mvcc/backend/image.h"
+#include "server/base/disk/disk_budget.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
@@ -17,8 +17,6 @@ namespace etcdd::server {
 namespace {
 
 constexpr absl::Duration kProgressInterval = absl::Seconds(5);
-// Enough for the next segment of the WAL and a flush of the old backend.
-constexpr uint64_t kReservedDiskBytesMax = 96 << 20;
 
 class LoadingSink final : public consensus::ImageSink {
  public:
@@ -122,10 +120,8 @@ std::unique_ptr<consensus::ImageSink> ReceiveImage(InstallOptions options, uint6
 
 absl::Status CheckSpaceToReceive(const InstallOptions& options, const std::string& dir,
                                  uint64_t received_bytes) {
-  // The reserve grows with the snapshot, so that a small one fits on a small disk.
-  const uint64_t reserve = std::min(received_bytes, kReservedDiskBytesMax);
   const uint64_t free_bytes = options.free_bytes ? options.free_bytes(dir) : UINT64_MAX;
-  if (free_bytes >= reserve) return absl::OkStatus();
+  if (received_bytes <= base::DivideDisk(free_bytes).received_bytes) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat(
       "No space left on device for the database snapshot: ", dir, " has ", free_bytes,
       " bytes free, which the running member needs; free some space on that disk, or enlarge it"));

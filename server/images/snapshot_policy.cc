@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "mvcc/backend/backend.h"
 #include "raft/codec.h"
 #include "server/base/check.h"
 #include "server/base/failpoint.h"

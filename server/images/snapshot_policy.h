@@ -17,7 +17,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "raft/types.h"
 #include "server/base/lifetime.h"
 #include "server/base/strand.h"

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/backend.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/log.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "mvcc/backend/backend.h"
 #include "server/start/bootstrap.h"
 #include "server/start/damage.h"
 #include "server/start/stop_reason.h"

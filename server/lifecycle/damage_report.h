@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "absl/status/status.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "server/datadir/damage_note.h"
 #include "server/membership/cluster.h"
 

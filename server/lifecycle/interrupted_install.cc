@@ -4,6 +4,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "server/base/disk/write_again.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
@@ -11,6 +12,8 @@
 #include "server/start/damage.h"
 #include "snap/db_file.h"
 #include "snap/snapshot_file.h"
+#include "wal/replay.h"
+#include "wal/segment.h"
 #include "wal/wal.h"
 
 namespace etcdd::server {
@@ -52,14 +55,18 @@ absl::StatusOr<uint64_t> CompleteSnapshotRecord(base::FileSystem& fs, const base
   return accepted->id.index;
 }
 
-// A killed process may have left the commit index in the page cache. After a power cut the new
-// backend would then be ahead of its WAL.
+// A kill or a failed sync may have left the commit index only in the page cache. After a power cut
+// the new backend would then be ahead of its WAL.
 absl::Status SyncLastSegment(base::FileSystem& fs, const std::string& wal_dir) {
   ETCDD_ASSIGN_OR_RETURN(const auto names, wal::ListSegments(fs, wal_dir));
   if (names.empty()) return absl::NotFoundError(wal_dir + ": no WAL segments");
-  const std::string path = base::JoinPath(wal_dir, wal::FormatSegmentName(names.back()));
-  ETCDD_ASSIGN_OR_RETURN(const auto file, fs.Open(path, base::OpenMode::kReadWrite));
-  return file->Sync();
+  ETCDD_ASSIGN_OR_RETURN(
+      auto last, wal::OpenSegments(fs, wal_dir, {names.back()}, wal::SegmentAccess::kAppend));
+  const auto ignore = [](const wal::Record&, const wal::RecordPlace&) { return absl::OkStatus(); };
+  ETCDD_ASSIGN_OR_RETURN(const wal::LogEnd end,
+                         wal::ScanSegments(absl::MakeSpan(last), /*ends_log=*/true, ignore));
+  ETCDD_RETURN_IF_ERROR(base::WriteAgain(*last.front().file, 0, end.offset));
+  return last.front().file->Sync();
 }
 
 }  // namespace

@@ -76,9 +76,12 @@ void LeftoverWatch::OnSurvey(Survey peers) {
   for (const uint64_t id : cluster.Learners())
     alone.others.push_back(cluster.member(id)->peer_urls);
   for (const uint64_t id : cluster.removed_ids()) alone.removed_ids.insert(id);
-  const absl::Status leftover = CheckNotLeftOver(config_, alone, watched_peers_);
+  alone.has_writes =
+      parts_.host->peer_client()->IdentityFor(0).data != membership::DataStatus::kUnused;
+  const absl::Status leftover =
+      CheckNotLeftOver(config_, alone, watched_peers_, directory_.failover.has_value());
   if (leftover.ok()) return;
-  parts_.history->leftover.emplace(std::move(alone), watched_peers_);
+  parts_.history->leftover = watched_peers_;
   server_->Fail(RestartError(leftover.message()));
 }
 

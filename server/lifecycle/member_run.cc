@@ -18,7 +18,7 @@ constexpr char kRemovedText[] = "the member has been permanently removed from th
 
 }  // namespace
 
-MemberRun::MemberRun(Config* config, RunParts parts)
+MemberRun::MemberRun(const Config* config, RunParts parts)
     : config_(*config),
       parts_(std::move(parts)),
       dir_(config_.data_dir, config_.wal_dir),
@@ -50,6 +50,7 @@ absl::Status MemberRun::MakeServer(OpenedMember member) {
     return WriteIdentity(parts_.host->fs(), dir_, self);
   };
   parts.on_removed = [this] {
+    is_removed_ = true;
     // A member that has served stops: whoever replaces it may still be about to empty its disk.
     // With `auto` it waits instead, and keeps its files until it is added again.
     if (!served_ || config_.IsAuto()) {
@@ -92,11 +93,12 @@ void MemberRun::Stop(const absl::Status& status) {
 
 void MemberRun::Report(base::Conditions* out) const {
   if (promotion_.has_value()) promotion_->Report(out);
-  if (start_.has_force_flag()) out->push_back({base::ConditionKind::kForceFlagSet, ""});
+  if (config_.force_new_cluster) out->push_back({base::ConditionKind::kForceFlagSet, ""});
   if (leftovers_.has_value()) leftovers_->Report(out);
 }
 
 void MemberRun::Close() {
+  if (std::exchange(is_removed_, false)) RecordRemoval();
   promotion_.reset();
   leftovers_.reset();
   server_.reset();
@@ -111,10 +113,23 @@ void MemberRun::OnDamagedRead(const absl::Status& status) {
 }
 
 absl::Status MemberRun::NoteDamage(absl::Status status) {
-  if (served_ || !config_.force_new_cluster) {
+  if (served_ || !start_.forces()) {
     damage_.Note(status, storage_.backend().get(), server_ ? &server_->cluster() : nullptr);
   }
   return status;
+}
+
+void MemberRun::RecordRemoval() {
+  const membership::Cluster& cluster = server_->cluster();
+  if (cluster.IsRemoved(cluster.local_member_id())) return;  // its own log says so
+  DamageReport report = damage_;
+  report.Note(RemovalError(kRemovedText), nullptr, &cluster);
+  report.found->member_id = cluster.local_member_id();
+  report.found->cluster_id = cluster.cluster_id();
+  const absl::Status written = WriteDamageNote(parts_.host->fs(), dir_, *report.found);
+  if (written.ok()) return;
+  ETCDD_LOG(kError, "failed to record the removal; keep this member stopped",
+            {base::LogField(written)});
 }
 
 void MemberRun::RecordOwner() {

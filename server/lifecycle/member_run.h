@@ -33,8 +33,8 @@ namespace etcdd::server {
 
 class MemberRun {
  public:
-  // The start changes `config`, so each run needs its own copy.
-  MemberRun(Config* config, RunParts parts);
+  // `config` must outlive the run.
+  MemberRun(const Config* config, RunParts parts);
 
   // Opens the files and creates the server, but does not start it. Blocks, and may wait for peers.
   // Returns Cancelled if the process is asked to stop. If IsRestart holds for this error or for the
@@ -56,6 +56,8 @@ class MemberRun {
   EtcdServer* server() const { return server_.get(); }
   // The member had a log when it started.
   bool restarted() const { return start_.restarted(); }
+  // This start has completed a failover.
+  bool has_failed_over() const { return start_.directory().failover.has_value(); }
   // Why the run ended, if its files were found damaged, or its member removed before it served.
   const std::optional<Damage>& damage() const { return damage_.found; }
 
@@ -67,10 +69,13 @@ class MemberRun {
   absl::Status NoteDamage(absl::Status status);
   // Writes down that the member has served from these files.
   void RecordOwner();
+  // Writes down that peers have told of its removal, so that it stays out while they are away.
+  void RecordRemoval();
 
   const Config& config_;
   const RunParts parts_;
   const DataDir dir_;
+  bool is_removed_ = false;
   bool served_ = false;
   std::atomic<bool> damage_told_ = false;
   FileLocation location_;

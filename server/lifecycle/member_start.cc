@@ -3,14 +3,13 @@
 #include <algorithm>
 #include <memory>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
-#include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/buckets.h"
 #include "server/base/check.h"
+#include "server/base/disk/directories.h"
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -18,10 +17,11 @@
 #include "server/datadir/bootstrap_id_file.h"
 #include "server/datadir/directory_id.h"
 #include "server/datadir/member_log.h"
-#include "server/datadir/unused_cluster.h"
+#include "server/datadir/set_aside.h"
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/old_files.h"
 #include "server/lifecycle/repair/twin_check.h"
+#include "server/lifecycle/start_survey.h"
 #include "server/start/cluster_release.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
@@ -46,7 +46,7 @@ absl::Status ReadAllRecords(const mvcc::View& view) {
 
 }  // namespace
 
-MemberStart::MemberStart(Config* config, const RunParts* parts, MemberStorage* storage,
+MemberStart::MemberStart(const Config* config, const RunParts* parts, MemberStorage* storage,
                          DamageReport* damage)
     : config_(*config),
       parts_(*parts),
@@ -55,12 +55,11 @@ MemberStart::MemberStart(Config* config, const RunParts* parts, MemberStorage* s
       fs_(host_.fs()),
       storage_(*storage),
       damage_(*damage),
-      dir_(config->data_dir, config->wal_dir),
-      has_force_flag_(config->force_new_cluster) {}
+      dir_(config->data_dir, config->wal_dir) {}
 
 absl::StatusOr<OpenedMember> MemberStart::Open() {
   using enum StartAction;
-  config_.force_new_cluster &= history_.is_first_start;
+  facts_.obeys_force_flag = config_.force_new_cluster && history_.is_first_start;
   ETCDD_RETURN_IF_ERROR(ReadFiles());
   StartStep step{kLock};
   while (step.action != kJoinOrFound && step.action != kStartAsListed && step.action != kRestart) {
@@ -73,12 +72,16 @@ absl::StatusOr<OpenedMember> MemberStart::Open() {
   ETCDD_RETURN_IF_ERROR(NoteDamage(member.status()));
   history_.is_waiting = false;
   ETCDD_RETURN_IF_ERROR(RecordForceFlag());
+  if (const std::optional<FailoverRecord>& failover = facts_.directory.failover) {
+    ETCDD_CHECK(failover->stage == FailoverRecord::Stage::kClaimed);
+    ETCDD_RETURN_IF_ERROR(WriteFailoverRecord(fs_, dir_, *failover));
+  }
   return member;
 }
 
 // A member that is being forced has no cluster that could repair it.
 absl::Status MemberStart::NoteDamage(absl::Status status) {
-  if (!config_.force_new_cluster) damage_.Note(status, storage_.backend().get(), nullptr);
+  if (!forces()) damage_.Note(status, storage_.backend().get(), nullptr);
   return status;
 }
 
@@ -107,9 +110,11 @@ absl::Status MemberStart::Act(const StartStep& step) {
       ETCDD_RETURN_IF_ERROR(RemoveDamageNote(fs_, dir_));
       return ReadFiles();
     case kDropFailoverRecord:
+      ETCDD_CHECK(lock_ != nullptr && facts_.directory.has_stale_failover);
       ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs_, FailoverRecordPath(dir_)));
       return ReadFiles();
     case kSetAsideUnused:
+      ETCDD_CHECK(lock_ != nullptr && !facts_.directory.members.has_writes);
       ETCDD_RETURN_IF_ERROR(CheckInitialCluster(config_));
       ETCDD_RETURN_IF_ERROR(SetAsideUnusedCluster(fs_, dir_));
       return ReadFiles();
@@ -125,7 +130,8 @@ absl::Status MemberStart::Act(const StartStep& step) {
       return WriteFailover();
     case kClaimFailover:
       ETCDD_RETURN_IF_ERROR(RecordForceFlag());
-      return ClaimFailover(host_, config_, /*follows_plan=*/planned_failover_.has_value(),
+      return ClaimFailover(host_, config_, parts_.read_archived_history,
+                           /*follows_plan=*/planned_failover_.has_value(),
                            &*facts_.directory.failover);
     case kOpenDatabase:
       return OpenStorage();
@@ -141,6 +147,8 @@ absl::Status MemberStart::Act(const StartStep& step) {
     case kJoinOrFound:
       return NoteDamage(JoinOrFound());
     case kStartAsListed:
+      ETCDD_CHECK(!facts_.directory.had_wal && facts_.has_applied == false);
+      return AskListed();
     case kRestart:
       break;
   }
@@ -149,13 +157,11 @@ absl::Status MemberStart::Act(const StartStep& step) {
 
 absl::Status MemberStart::ReadFiles() {
   ETCDD_ASSIGN_OR_RETURN(facts_.directory, ReadDirectory(fs_, config_, lock_ != nullptr));
-  if (const std::optional<FailoverRecord>& failover = facts_.directory.failover) {
-    config_.force_new_cluster = true;
-    config_.force_bump_revisions = failover->bump_revisions;
-  }
   if (lock_ != nullptr && history_.leftover.has_value()) {
-    std::tie(facts_.directory.members, facts_.peers) =
-        *std::exchange(history_.leftover, std::nullopt);
+    was_serving_ = true;
+    facts_.peers = std::exchange(history_.leftover, std::nullopt);
+    // The owner's file may still say that the member is not alone.
+    facts_.directory.members = ReadLogFacts(fs_, dir_).value_or(LogFacts());
   }
   return absl::OkStatus();
 }
@@ -187,6 +193,17 @@ absl::Status MemberStart::PrepareDataDir() {
             {{"data-dir", dir_.root()}, {"dir-type", empty ? "empty" : "member"}});
   if (!state.had_wal && !parts_.discover && (config_.IsAuto() || !state.has_note)) {
     ETCDD_RETURN_IF_ERROR(CheckInitialCluster(config_));
+  }
+  const bool has_peers = parts_.discover || config_.initial_cluster.size() > 1 ||
+                         config_.initial_cluster_state == "existing";
+  if (empty && !state.had_wal && !state.has_note && !config_.IsAuto() && has_peers) {
+    // A failed start must leave either an empty directory or the mark. Self-signed certificates go
+    // into the directory before the first question.
+    const bool stays_empty = !config_.peer_tls.auto_tls && !config_.client_tls.auto_tls &&
+                             fs_.List(dir_.root()).value_or(std::vector<std::string>()).empty();
+    if (stays_empty) ETCDD_RETURN_IF_ERROR(AskListed());
+    ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs_, dir_.MemberDir()));
+    ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs_, DirectoryIdPath(dir_), ""));
   }
   ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(fs_.CheckWritable(dir_.MemberDir()));
@@ -224,30 +241,26 @@ absl::Status MemberStart::DropUnusedLog() {
 }
 
 absl::Status MemberStart::AskPeers() {
-  const Owner self = facts_.directory.owner.value_or(Owner());
-  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
-  ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, self.cluster_id, self.member_id));
-  const LogFacts& members = facts_.directory.members;
-  // It says so before it asks, so that one of two such members sees the other.
-  if (members.HasAlwaysBeenAlone() && !facts_.peers.has_value()) {
-    host_.RefuseWith(membership::Activity::kWaitsWithData,
-                     absl::StrCat(kWaitsWithData, "it asks its peers for their cluster"));
-  }
   ETCDD_ASSIGN_OR_RETURN(
-      facts_.peers,
-      AwaitSurvey(host_, facts_.peers.value_or(PeersToSurvey(config_, members.others)),
-                  config_.timeouts(), /*asks_for_quorum=*/false));
+      facts_.peers, SurveyAtStart(host_, config_, facts_.directory, facts_.peers, was_serving_));
   return absl::OkStatus();
 }
 
 absl::Status MemberStart::WaitForPeers(const absl::Status& reason) {
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
-  host_.RefuseWith(membership::Activity::kWaitsWithData,
-                   absl::StrCat(kWaitsWithData, reason.message()));
+  const std::optional<FailoverRecord>& given_up = facts_.directory.failover;
+  if (given_up.has_value()) {
+    ETCDD_RETURN_IF_ERROR(AnnounceFailover(host_, config_, *given_up,
+                                           membership::Activity::kWaitsWithData, reason.message()));
+  } else {
+    host_.RefuseWith(membership::Activity::kWaitsWithData,
+                     absl::StrCat(kWaitsWithData, reason.message()));
+  }
   if (log_limiter_.IsDue()) {
     ETCDD_LOG(kWarn, "this member waits, and does not serve its data", {base::LogField(reason)});
   }
-  return host_.Wait(joining::kRetryInterval) ? AskPeers() : absl::CancelledError("asked to stop");
+  if (!host_.Wait(joining::kRetryInterval)) return absl::CancelledError("asked to stop");
+  return given_up.has_value() ? absl::OkStatus() : AskPeers();
 }
 
 absl::Status MemberStart::ListenForClients() {
@@ -257,17 +270,13 @@ absl::Status MemberStart::ListenForClients() {
 
 absl::Status MemberStart::OpenStorage() {
   const DirectoryState& state = facts_.directory;
-  if (state.note != DirectoryState::Note::kNone) {
+  if (state.note != DirectoryState::Note::kNone && state.note != DirectoryState::Note::kRemoved) {
     (state.note == DirectoryState::Note::kRejoins ? damage_.rejoin_note : damage_.doubted_note) =
         state.noted;
   }
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
   // A member that may wait leaves the client URLs to the probes.
-  facts_.has_applied = false;
-  if (DecideStart(config_, facts_).action != StartAction::kJoinOrFound &&
-      !config_.force_new_cluster) {
-    ETCDD_RETURN_IF_ERROR(ListenForClients());
-  }
+  if (!SeeksCluster(config_, state) && !forces()) ETCDD_RETURN_IF_ERROR(ListenForClients());
   ETCDD_RETURN_IF_ERROR(NoteDamage(NoteLostBootstrapId(fs_, dir_)));
   ETCDD_RETURN_IF_ERROR(NoteDamage(storage_.Open()));
   if (damage_.doubted_note && damage_.doubted_note->part == DamagedPart::kStorage) {
@@ -280,7 +289,7 @@ absl::Status MemberStart::OpenStorage() {
 }
 
 absl::Status MemberStart::CheckNoTwin() {
-  if (!facts_.directory.owner.has_value() || config_.force_new_cluster) return absl::OkStatus();
+  if (!facts_.directory.owner.has_value() || forces()) return absl::OkStatus();
   Owner self = *facts_.directory.owner;
   // The owner's file is as old as the last start of this release.
   const KnownMembers stored = StoredMembers(storage_.backend().get());
@@ -320,11 +329,7 @@ absl::Status MemberStart::PlanFailover() {
     ETCDD_LOG(kWarn, "failover: a member did not answer, and may still run",
               {{"peer-urls", peer.urls}, {"error", peer.error}});
   }
-  if (!plan.archive.ok()) {
-    ETCDD_LOG(kWarn,
-              "cannot compare the forced member with the archive; see `etcddutl backup list`",
-              {base::LogField(plan.archive.status())});
-  }
+  if (!plan.archive.ok()) WarnOfUnreadArchive(plan.archive.status());
   return absl::OkStatus();
 }
 
@@ -338,19 +343,21 @@ absl::Status MemberStart::WriteFailover() {
 }
 
 absl::Status MemberStart::IgnoreForceFlag(const absl::Status& reason) {
-  config_.force_new_cluster = false;
+  facts_.obeys_force_flag = false;
   if (facts_.directory.log == DirectoryState::Log::kPresent)
     ETCDD_RETURN_IF_ERROR(RecordForceFlag());
   ETCDD_LOG(kWarn, "ignored --force-new-cluster; remove the flag", {base::LogField(reason)});
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  facts_.peers.reset();  // the plan has taken its time
   host_.RefuseWith(membership::Activity::kUntold, "this member is starting");
   return absl::OkStatus();
 }
 
 absl::Status MemberStart::RecordForceFlag() {
   const std::string mark = NoForceMarkPath(config_);
-  if (fs_.Exists(mark) == has_force_flag_) return absl::OkStatus();
-  return has_force_flag_ ? base::WriteDurably(fs_, mark, "") : base::RemoveDurably(fs_, mark);
+  if (fs_.Exists(mark) == config_.force_new_cluster) return absl::OkStatus();
+  return config_.force_new_cluster ? base::WriteDurably(fs_, mark, "")
+                                   : base::RemoveDurably(fs_, mark);
 }
 
 absl::Status MemberStart::JoinOrFound() {
@@ -409,7 +416,7 @@ absl::Status MemberStart::Restore() {
 }
 
 BootstrapOptions MemberStart::NewLogOptions() const {
-  BootstrapOptions options = LogOptions(config_, parts_.memory, parts_.server.metrics);
+  BootstrapOptions options = LogOptions(ListedConfig(), parts_.memory, parts_.server.metrics);
   if (!new_place_.has_value()) return options;
   options.join = new_place_->cluster;
   for (const membership::Member& founder : new_place_->founders) {
@@ -425,30 +432,12 @@ BootstrapOptions MemberStart::NewLogOptions() const {
   return options;
 }
 
-absl::Status MemberStart::DiscoverCluster() {
-  if (!parts_.discover || damage_.rejoin_note.has_value()) return absl::OkStatus();
-  if (facts_.directory.had_wal) {
-    ETCDD_LOG(kWarn,
-              "discovery token is ignored since cluster already initialized; "
-              "valid logs are found",
-              {{"wal-dir", dir_.WalDir()}});
-    return absl::OkStatus();
-  }
-  ETCDD_ASSIGN_OR_RETURN(config_, parts_.discover());
-  return CheckInitialCluster(config_);
-}
-
-absl::Status MemberStart::AskOthers(BootstrapOptions* bootstrap) {
-  const PeerScope peers = InAnyCluster(host_);
-  if (config_.initial_cluster_state == "existing") {
-    ETCDD_ASSIGN_OR_RETURN(bootstrap->join,
-                           JoinCluster(config_, peers, absl::bind_front(&Host::SameUrls, &host_)));
-    const auto& release = bootstrap->join->release;
-    return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
-  }
-  ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs_, dir_, ""));
-  bootstrap->others = OtherMembers(config_);
-  return CheckNotBootstrapped(config_, peers);
+absl::Status MemberStart::AskListed() {
+  if (listed_.has_value()) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  ETCDD_RETURN_IF_ERROR(ListenForClients());
+  ETCDD_ASSIGN_OR_RETURN(listed_, AskListedCluster(config_, parts_));
+  return absl::OkStatus();
 }
 
 BootstrapOptions MemberStart::OpenLogOptions() const {
@@ -463,9 +452,20 @@ BootstrapOptions MemberStart::OpenLogOptions() const {
 }
 
 absl::StatusOr<Bootstrapped> MemberStart::OpenLog(StartAction action) {
-  ETCDD_RETURN_IF_ERROR(DiscoverCluster());
+  if (parts_.discover && facts_.directory.had_wal) {
+    ETCDD_LOG(kWarn,
+              "discovery token is ignored since cluster already initialized; "
+              "valid logs are found",
+              {{"wal-dir", dir_.WalDir()}});
+  }
   BootstrapOptions bootstrap = OpenLogOptions();
-  if (action == StartAction::kStartAsListed) ETCDD_RETURN_IF_ERROR(AskOthers(&bootstrap));
+  if (action == StartAction::kStartAsListed) {
+    bootstrap.join = listed_->join;
+    if (!bootstrap.join.has_value()) bootstrap.others = OtherMembers(listed_->config);
+    const auto release = bootstrap.join.has_value() ? bootstrap.join->release : std::nullopt;
+    ETCDD_RETURN_IF_ERROR(
+        SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : ""));
+  }
   if (const auto& join = bootstrap.join) {
     ETCDD_RETURN_IF_ERROR(
         SaveToldBootstrapId(fs_, dir_, join->cluster_id, join->member_id, join->bootstrap_id));
@@ -485,7 +485,7 @@ absl::StatusOr<OpenedMember> MemberStart::OpenMember(StartAction action) {
              {"local-member-id", base::LogId(member.member_id)},
              {"commit-index", member.storage->hard_state().commit}});
   EtcdServerOptions options = ServerOptions(config_, parts_.memory);
-  if (member.storage->hard_state().term == kFoundingTerm && !config_.force_new_cluster &&
+  if (member.storage->hard_state().term == kFoundingTerm && !forces() &&
       fs_.Exists(RestoredMarkPath(dir_))) {
     ETCDD_RETURN_IF_ERROR(
         CheckFormerClusterStopped(config_, member.member_id, InCluster(member.cluster_id, host_)));
@@ -494,14 +494,15 @@ absl::StatusOr<OpenedMember> MemberStart::OpenMember(StartAction action) {
                          OpenBootstrapId(fs_, dir_, member, *storage_.backend()->NewView(),
                                          /*forced=*/false, *parts_.server.random));
   ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, member.cluster_id, member.member_id));
-  ETCDD_ASSIGN_OR_RETURN(
-      options.joined_release,
-      ReleaseAtStart(host_, config_, member, *storage_.backend()->NewView(), taken_over_));
+  ETCDD_ASSIGN_OR_RETURN(options.joined_release,
+                         ReleaseAtStart(host_, ListedConfig(), member,
+                                        *storage_.backend()->NewView(), taken_over_, forces()));
   ETCDD_ASSIGN_OR_RETURN(options.etcd_log_end, EtcdLogEnd(fs_, dir_, member.storage->LastIndex()));
   if (parts_.tune_server) parts_.tune_server(&options);
-  host_.Connect({member.member_id, member.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
-                 membership::ReleaseText(options.joined_release.value_or(
-                     membership::NewestRelease(membership::kOwnLevel)))});
+  host_.Connect(
+      {member.member_id, member.cluster_id, UrlTexts(ListedConfig().initial_advertise_peer_urls),
+       membership::ReleaseText(
+           options.joined_release.value_or(membership::NewestRelease(membership::kOwnLevel)))});
   return OpenedMember{std::move(member), std::move(options)};
 }
 

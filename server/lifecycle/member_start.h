@@ -16,6 +16,7 @@
 #include "server/lifecycle/damage_report.h"
 #include "server/lifecycle/joining/joiner.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
+#include "server/lifecycle/listed_start.h"
 #include "server/lifecycle/run_parts.h"
 #include "server/lifecycle/start_decision.h"
 #include "server/lifecycle/storage.h"
@@ -30,16 +31,16 @@ struct OpenedMember {
 
 class MemberStart {
  public:
-  // Open changes `config`: discovery may replace it, and force_new_cluster and force_bump_revisions
-  // are set to what this start really does. The constructor only keeps the pointer `storage`, so
-  // that object may be constructed later.
-  MemberStart(Config* config, const RunParts* parts, MemberStorage* storage, DamageReport* damage);
+  // The constructor only keeps the pointer `storage`, so that object may be constructed later.
+  MemberStart(const Config* config, const RunParts* parts, MemberStorage* storage,
+              DamageReport* damage);
 
   // Opens the storage and connects the host. The directory stays locked while this object lives.
   absl::StatusOr<OpenedMember> Open();
 
   const DirectoryState& directory() const { return facts_.directory; }
-  bool has_force_flag() const { return has_force_flag_; }
+  // This start completes a failover, or is about to write one.
+  bool forces() const { return facts_.obeys_force_flag || facts_.directory.failover.has_value(); }
   // The member had a log already.
   bool restarted() const { return restarted_; }
 
@@ -67,18 +68,18 @@ class MemberStart {
   // Finds the cluster of an empty member that has `auto`, or has given up its files.
   absl::Status JoinOrFound();
   absl::Status Restore();
-  absl::Status DiscoverCluster();
   BootstrapOptions NewLogOptions() const;
-  // Prepares a first start without `auto`. With `existing`, it fetches the cluster from the peers.
-  // With `new`, it checks that they have not seen this member run.
-  absl::Status AskOthers(BootstrapOptions* bootstrap);
+  // Fills in listed_, once.
+  absl::Status AskListed();
+  // The settings by which a new WAL is made.
+  const Config& ListedConfig() const { return listed_.has_value() ? listed_->config : config_; }
   BootstrapOptions OpenLogOptions() const;
   absl::StatusOr<Bootstrapped> OpenLog(StartAction action);
   absl::StatusOr<OpenedMember> OpenMember(StartAction action);
   // Records in the DamageReport if `status` calls for a repair. Returns `status`.
   absl::Status NoteDamage(absl::Status status);
 
-  Config& config_;
+  const Config& config_;
   const RunParts& parts_;
   Host& host_;
   RunHistory& history_;
@@ -86,13 +87,14 @@ class MemberStart {
   MemberStorage& storage_;
   DamageReport& damage_;
   const DataDir dir_;
-  const bool has_force_flag_;
 
   std::unique_ptr<base::File> lock_;
   StartFacts facts_;
   std::optional<membership::Release> taken_over_;
   std::optional<FailoverRecord> planned_failover_;
   std::optional<joining::Admission> new_place_;
+  std::optional<ListedStart> listed_;
+  bool was_serving_ = false;  // until this process saw another cluster
   bool restarted_ = false;
   bool listens_for_clients_ = false;
   joining::LogRateLimiter log_limiter_{host_.clock()};

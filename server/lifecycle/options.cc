@@ -46,6 +46,7 @@ EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory
   options.warning_apply_duration = config.warning_apply_duration;
   options.fast_lease_keep_alive = config.features.fast_lease_keep_alive;
   options.lease_checkpoint = config.features.lease_checkpoint;
+  options.write_window = config.features.write_window;
   options.bcrypt_cost = auth::EffectiveBcryptCost(config.bcrypt_cost);
   options.client_cert_auth = config.client_tls.client_cert_auth;
   options.allow_etcd34_clients = config.allow_etcd34_clients;
@@ -87,7 +88,8 @@ void AddFeatureGauges(const FeatureGates& on, base::Metrics* metrics) {
                {"PriorityRequest", "ALPHA", on.priority_request},
                {"SetMemberLocalAddr", "ALPHA", on.set_member_local_addr},
                {"StopGRPCServiceOnDefrag", "ALPHA", on.stop_grpc_service_on_defrag},
-               {"TxnModeWriteWithSharedBuffer", "BETA", on.txn_mode_write_with_shared_buffer}};
+               {"TxnModeWriteWithSharedBuffer", "BETA", on.txn_mode_write_with_shared_buffer},
+               {"WriteWindow", "BETA", on.write_window}};
   for (const auto& gate : gates) {
     metrics
         ->AddGauge("etcd_server_feature_enabled", "1 when the feature gate is on, else 0.",

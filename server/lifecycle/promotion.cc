@@ -7,10 +7,10 @@
 
 #include "server/base/api_error.h"
 #include "server/base/log.h"
-#include "server/health/member/overview.h"
 #include "server/member/cluster/members.h"
 #include "server/member/local_member.h"
 #include "server/member/replacement.h"
+#include "server/member/status/overview.h"
 #include "server/start/join.h"
 
 namespace etcdd::server {

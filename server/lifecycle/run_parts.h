@@ -6,14 +6,12 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "server/base/strand.h"
 #include "server/config/config.h"
-#include "server/datadir/member_log.h"
 #include "server/lifecycle/failover/failover.h"
 #include "server/lifecycle/peer_survey.h"
 #include "server/lifecycle/storage.h"
@@ -27,9 +25,9 @@ namespace etcdd::server {
 struct RunHistory {
   // No server has run yet, and the directory is the one that the process was started for.
   bool is_first_start = true;
-  // Set if CheckNotLeftOver (start_decision.h) has ended the last run. It holds the members and the
-  // peers' answers of that check, so that the next start decides by the same facts.
-  std::optional<std::pair<LogFacts, Survey>> leftover;
+  // Set if CheckNotLeftOver (start_decision.h) has ended the last run. It holds the peers' answers,
+  // which count for the next start until those peers give others.
+  std::optional<Survey> leftover;
   bool is_waiting = false;   // the member waits for a cluster, and has no data that it could serve
   bool began_empty = false;  // it started without data, and has joined or founded a cluster
   uint64_t member_id = 0;    // of the last server

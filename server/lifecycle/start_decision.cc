@@ -14,23 +14,44 @@ absl::Status LeftOver(const Config& config, const std::string& evidence) {
   return absl::FailedPreconditionError(absl::StrCat(
       config.data_dir, " holds a cluster of one, but ", evidence, ". To join the others, move ",
       config.data_dir, config.wal_dir.empty() ? "" : " and ", config.wal_dir,
-      " away. To serve this data, list only this member in --initial-cluster"));
+      " away. To serve this data, list only this member in --initial-cluster. If the other cluster "
+      "is a mistake or is gone, keep this data: stop that cluster, and restart this member"));
 }
 
 bool HasOtherUrls(const Config& config, const LogFacts& own) {
   return !std::ranges::is_permutation(own.own_urls, UrlTexts(config.initial_advertise_peer_urls));
 }
 
+// Whether a cluster of one must give way to the peer's, which has another past.
+bool MustGiveWay(const LogFacts& own, const SurveyedPeer& peer) {
+  const OwnData data{{.has_writes = own.has_writes}, own.member_id, {}};
+  return peer.kind == SurveyedPeer::Kind::kOtherCluster &&
+         CompareWithOwn(peer, data) != membership::DataOrder::kOlder;
+}
+
+// For a cluster of one whose settings list others. nullopt: it may serve.
+std::optional<StartStep> DecideBesideRival(const Config& config, const StartFacts& facts) {
+  if (!facts.peers.has_value()) return StartStep{StartAction::kAskPeers};
+  for (const SurveyedPeer& peer : *facts.peers) {
+    if (!IsRivalHistory(facts.directory, peer)) continue;
+    return StartStep{StartAction::kWait,
+                     LeftOver(config, peer.Label() + " has gone on from the same past without it")};
+  }
+  return std::nullopt;
+}
+
 // For a cluster of one whose settings have `auto` and list others. nullopt: it may serve.
 std::optional<StartStep> DecideClusterOfOne(const Config& config, const StartFacts& facts) {
   using enum StartAction;
   const DirectoryState& dir = facts.directory;
-  const bool ran_alone = dir.members.HasAlwaysBeenAlone() && !config.force_new_cluster;
+  const bool ran_alone = dir.members.HasAlwaysBeenAlone() && !facts.obeys_force_flag;
   // An archive with its timeline would keep the empty members from founding a cluster.
   if (ran_alone && !dir.members.has_writes && !dir.has_archive) return StartStep{kSetAsideUnused};
   if (!facts.peers.has_value()) return StartStep{kAskPeers};
-  const absl::Status leftover = CheckNotLeftOver(config, dir.members, *facts.peers);
+  const absl::Status leftover =
+      CheckNotLeftOver(config, dir.members, *facts.peers, facts.obeys_force_flag);
   if (!leftover.ok()) return StartStep{kWait, leftover};
+  if (auto step = DecideBesideRival(config, facts)) return step;
   if (!ran_alone) return std::nullopt;
   if (HasOtherUrls(config, dir.members)) {
     return StartStep{
@@ -38,8 +59,15 @@ std::optional<StartStep> DecideClusterOfOne(const Config& config, const StartFac
         LeftOver(config, "that has other peer URLs, which `etcdctl member update` can change")};
   }
   for (const SurveyedPeer& peer : *facts.peers) {
-    if (peer.kind == SurveyedPeer::Kind::kOtherCluster &&
-        peer.activity == membership::Activity::kWaitsWithData) {
+    if (peer.is_undecided) {
+      return StartStep{kWait, absl::FailedPreconditionError(absl::StrCat(
+                                  config.data_dir, " holds a cluster of one, and a process at ",
+                                  peer.urls.front(),
+                                  " does not say whether it holds another. Resume or stop that "
+                                  "process, or list only this "
+                                  "member in --initial-cluster"))};
+    }
+    if (MustGiveWay(dir.members, peer) && peer.activity == membership::Activity::kWaitsWithData) {
       return StartStep{kWait, LeftOver(config, peer.Label() + " holds another one")};
     }
   }
@@ -69,11 +97,14 @@ StartStep ContinueFailover(const Config& config, const StartFacts& facts) {
   using enum FailoverRecord::Stage;
   const FailoverRecord::Stage stage = facts.directory.failover->stage;
   if (stage == kGivenUp) {
-    return {kWait, absl::FailedPreconditionError(absl::StrCat(
-                       "it has given up its failover, because another member was first or a quorum "
-                       "runs. To join that cluster, move ",
-                       config.data_dir, config.wal_dir.empty() ? "" : " and ", config.wal_dir,
-                       " away. If it is lost, stop this member and run `etcddutl failover`"))};
+    return {kWait,
+            absl::FailedPreconditionError(absl::StrCat(
+                "it has given up its failover, because another member was first or a quorum "
+                "runs. To join that cluster, move ",
+                config.data_dir, config.wal_dir.empty() ? "" : " and ", config.wal_dir,
+                " away. If it is lost, stop this member and run `etcddutl failover`. Do that also "
+                "if the failover is older than an hour, or the old site has writes that it has not "
+                "seen. If that site cannot be stopped, add --ignore-archive"))};
   }
   if (!facts.has_applied.has_value()) return {kOpenDatabase};
   if (stage == kPrepared) return {kWriteFailover};
@@ -86,7 +117,31 @@ absl::Status NothingToForce(uint64_t new_id) {
       "without --force-new-cluster. If the majority is lost, give that flag to another member"));
 }
 
+// etcd's defaults. Some installers pass the initial flags only while the directory is empty.
+bool LacksInitialFlags(const Config& config) {
+  return config.initial_cluster_state == "new" && config.initial_cluster.size() == 1 &&
+         !config.discovery.UsesRegistry() && !config.discovery.UsesDns();
+}
+
+absl::Status UnfinishedJoin(const Config& config) {
+  return absl::FailedPreconditionError(absl::StrCat(
+      "an earlier start in ", config.data_dir,
+      " has not reached its cluster, and this one would "
+      "create an empty cluster of one. Give the same --initial-cluster and --initial-cluster-state "
+      "again. To run alone, run `etcddutl set-aside` first"));
+}
+
 }  // namespace
+
+bool SeeksCluster(const Config& config, const DirectoryState& dir) {
+  if (dir.log != DirectoryState::Log::kNone) return dir.log == DirectoryState::Log::kEmpty;
+  return config.IsAuto() || dir.note == DirectoryState::Note::kRejoins;
+}
+
+bool IsRivalHistory(const DirectoryState& dir, const SurveyedPeer& peer) {
+  const OwnData own{{dir.history.known() ? dir.history.value : 0}, dir.members.member_id, {}};
+  return GoesOnWithout(own, peer) && std::ranges::count(dir.members.others, peer.urls) == 0;
+}
 
 StartStep DecideStart(const Config& config, const StartFacts& facts) {
   using enum StartAction;
@@ -94,7 +149,7 @@ StartStep DecideStart(const Config& config, const StartFacts& facts) {
   using Log = DirectoryState::Log;
   using Note = DirectoryState::Note;
   const DirectoryState& dir = facts.directory;
-  const bool forces = config.force_new_cluster;
+  const bool forces = facts.obeys_force_flag;
 
   // Is it a directory of etcdd?
   if (dir.layout == Layout::kUnusable) return {kRefuse, dir.problem};
@@ -111,11 +166,16 @@ StartStep DecideStart(const Config& config, const StartFacts& facts) {
   if (dir.has_stale_failover) return {kDropFailoverRecord};
   if (dir.failover.has_value()) return ContinueFailover(config, facts);
   if (dir.note == Note::kLogFails && !forces) return {kResumeRepair, dir.problem};
+  if (dir.note == Note::kRemoved && !forces) {
+    return {kResumeRepair, RemovalError(dir.noted.found)};
+  }
 
   // Is the data left over, or the flag?
-  if (config.IsAuto() && dir.log == Log::kPresent && dir.HasOneVoter() &&
-      config.initial_cluster.size() > 1) {
-    if (const auto step = DecideClusterOfOne(config, facts)) return *step;
+  if (dir.log == Log::kPresent && dir.HasOneVoter() && config.initial_cluster.size() > 1 &&
+      (config.IsAuto() || !forces)) {
+    const auto step =
+        config.IsAuto() ? DecideClusterOfOne(config, facts) : DecideBesideRival(config, facts);
+    if (step.has_value()) return *step;
   }
   if (forces) {
     if (const auto step = DecideForceFlag(config, facts)) return *step;
@@ -130,16 +190,20 @@ StartStep DecideStart(const Config& config, const StartFacts& facts) {
   if (dir.log == Log::kNone) {
     if (rejoins && forces && dir.noted.new_id != 0)
       return {kRefuse, NothingToForce(dir.noted.new_id)};
-    return {config.IsAuto() || rejoins ? kJoinOrFound : kStartAsListed};
+    if (SeeksCluster(config, dir)) return {kJoinOrFound};
+    if (dir.has_sought_cluster && LacksInitialFlags(config))
+      return {kRefuse, UnfinishedJoin(config)};
+    return {kStartAsListed};
   }
 
   return {forces && dir.log == Log::kPresent ? kWriteFailover : kRestart};
 }
 
-absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const Survey& peers) {
+absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const Survey& peers,
+                              bool is_forced) {
   const std::vector<std::string> urls = UrlTexts(config.initial_advertise_peer_urls);
   const bool has_other_settings = HasOtherUrls(config, own);
-  if (has_other_settings && config.backup.restores_if_empty && !config.force_new_cluster) {
+  if (has_other_settings && config.backup.restores_if_empty && !is_forced) {
     return LeftOver(config, "that has other peer URLs, and a restore is requested");
   }
   std::map<uint64_t, int> witnesses;  // by cluster
@@ -154,6 +218,7 @@ absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const S
     }
     if (own.HasAlwaysBeenAlone() && peer.members.size() == 1 &&
         peer.members[0].HasAnyOf(peer.urls)) {
+      if (!MustGiveWay(own, peer)) continue;
       return LeftOver(config, peer.Label() + " holds another one");
     }
     const bool lists_this = std::ranges::any_of(peer.members, is_this);

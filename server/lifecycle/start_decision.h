@@ -20,6 +20,8 @@ namespace etcdd::server {
 // The input of DecideStart. A field is nullopt until an action has gathered it.
 struct StartFacts {
   DirectoryState directory;
+  // --force-new-cluster is given, this is the process's first run, and no step has ignored it.
+  bool obeys_force_flag = false;
   std::optional<Survey> peers;
   // What PlanFailover says. OK: the member may fail over.
   std::optional<absl::Status> failover_refusal;
@@ -61,10 +63,18 @@ struct StartStep {
 
 StartStep DecideStart(const Config& config, const StartFacts& facts);
 
+// Whether a member on these files looks for its cluster, and so may wait long.
+bool SeeksCluster(const Config& config, const DirectoryState& dir);
+
+// Whether the peer runs or starts a history that has left this member's and that will not stop it
+// by itself, because this member does not dial it.
+bool IsRivalHistory(const DirectoryState& dir, const SurveyedPeer& peer);
+
 // Checks whether the only voter of a cluster may serve although --initial-cluster lists other
 // members. Returns FailedPrecondition if its data seems left over from an earlier installation:
 // those members form another cluster, or the data has other peer URLs than the settings and
 // --backup-restore-if-empty is set.
-absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const Survey& peers);
+absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const Survey& peers,
+                              bool is_forced);
 
 }  // namespace etcdd::server

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "raft/codec.h"
+#include "server/base/disk/disk_budget.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -18,9 +19,6 @@
 
 namespace etcdd::server {
 namespace {
-
-// With less free space, only the WAL files that a restart needs are kept.
-constexpr uint64_t kShortDiskBytes = 64 << 20;
 
 std::function<void(absl::Duration)> ObserveIn(base::Histogram& histogram) {
   return [&histogram](absl::Duration took) { histogram.Observe(absl::ToDoubleSeconds(took)); };
@@ -63,7 +61,8 @@ uint64_t MemberStorage::MeasureDisks() const {
 }
 
 void MemberStorage::FreeWalSpace() const {
-  if (MeasureDisks() >= kShortDiskBytes || !wal::Wal::Exists(fs_, dir_.WalDir())) return;
+  if (base::DivideDisk(MeasureDisks()).keeps_old_wal) return;
+  if (!wal::Wal::Exists(fs_, dir_.WalDir())) return;
   wal::Options options;
   options.clock = &clock_;
   options.synced_end_path = dir_.WalEndFile();
@@ -177,11 +176,12 @@ absl::Status MemberStorage::SaveSnapshot(const SnapshotPoint& point) const {
 size_t MemberStorage::WalFilesToKeep(uint64_t disk_free_bytes) const {
   const uint64_t first = wal_kept_from_;
   if (config_.wal_files_max == 0) return 0;
-  const size_t files = disk_free_bytes < kShortDiskBytes ? 1 : config_.wal_files_max;
+  const base::DiskGrants grants = base::DivideDisk(disk_free_bytes);
+  const size_t files = grants.keeps_old_wal ? config_.wal_files_max : 1;
   if (first == UINT64_MAX) return files;
   const auto names = wal::ListSegments(fs_, dir_.WalDir());
   if (!names.ok()) return config_.wal_files_max;
-  const uint64_t bytes_max = std::min(config_.backup.backlog_bytes_max, disk_free_bytes);
+  const uint64_t bytes_max = std::min(config_.backup.backlog_bytes_max, grants.backlog_bytes);
   uint64_t bytes = 0;
   size_t count = 0;
   for (auto name = names->rbegin(); name != names->rend() && bytes <= bytes_max; ++name) {

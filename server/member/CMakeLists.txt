@@ -40,11 +40,12 @@ etcdd_library(
     state/apply_loop_held.cc
     state/replicated_state.cc
     status/disk_watch.cc
-    ../health/member/overview.cc
-    ../health/member/own_conditions.cc
+    status/overview.cc
+    status/own_conditions.cc
     status/top.cc
     admission/disk_guard.cc
-    cluster/offline_change.cc
+    state/offline_applier.cc
+    status/serving.cc
   HEADERS
     bcrypt_queue.h
     components.h
@@ -72,7 +73,7 @@ etcdd_library(
     cluster/leader_priority.h
     cluster/leadership.h
     cluster/members.h
-    cluster/offline_change.h
+    state/offline_applier.h
     cluster/removal_context.h
     cluster/stall_watch.h
     cluster/standbys.h
@@ -96,9 +97,10 @@ etcdd_library(
     state/apply_loop.h
     state/replicated_state.h
     status/disk_watch.h
-    ../health/member/overview.h
-    ../health/member/own_conditions.h
-    ../health/member/recent_quantile.h
+    status/serving.h
+    status/overview.h
+    status/own_conditions.h
+    status/recent_quantile.h
     status/top.h
   DEPENDS
     absl::any_invocable

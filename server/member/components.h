@@ -39,6 +39,7 @@ class Proposals;
 class QuotaChanges;
 class ReadAdmission;
 class Reads;
+class Serving;
 class SnapshotProvider;
 class Standbys;
 class Top;
@@ -96,6 +97,7 @@ struct Components {
   std::unique_ptr<Overview> overview;
   std::unique_ptr<LeaderPriority> leader_priority;
   std::unique_ptr<Standbys> standbys;
+  std::unique_ptr<Serving> serving;
   std::unique_ptr<Proposals> proposals;
 
   absl::AnyInvocable<void()> on_ready;  // from Start until the member is ready

@@ -13,7 +13,6 @@
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
 #include "server/config/version.h"
-#include "server/health/member/overview.h"
 #include "server/member/admission/disk_guard.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/bootstrap_agreement.h"
@@ -32,6 +31,8 @@
 #include "server/member/requests/writes.h"
 #include "server/member/state/applier_parts.h"
 #include "server/member/status/disk_watch.h"
+#include "server/member/status/overview.h"
+#include "server/member/status/serving.h"
 #include "server/member/status/top.h"
 #include "server/start/damage.h"
 #include "server/start/stop_reason.h"
@@ -97,8 +98,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   own_.users = std::make_unique<Users>(
       Users::Parts{parts_.strand, parts_.passwords, parts_.random, &auth(), this},
       options_.bcrypt_cost);
-  own_.read_admission = std::make_unique<ReadAdmission>(parts_.strand, parts_.clients, &own_.budget,
-                                                        parts_.processors);
+  own_.read_admission = std::make_unique<ReadAdmission>(parts_.strand, parts_.clock, parts_.clients,
+                                                        &own_.budget, parts_.processors);
   own_.leases = std::make_unique<Leases>(
       Leases::Parts{
           parts_.strand, parts_.clock, parts_.random, own_.metrics, &own_.state->lessor(), &auth(),
@@ -106,7 +107,6 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
           [this] {
             return LogProgress{own_.raft->node().committed(), applied_index(), applied_term()};
           },
-          [this] { return own_.leadership->LacksMajority(); },
           [this](auto ready) { own_.reader->ConfirmLeader(std::move(ready)); }},
       Leases::Options{own_.identity.member_id, options_.tick_interval, options_.timeouts().election,
                       options_.RequestTimeout(), options_.fast_lease_keep_alive});
@@ -117,11 +117,12 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
                        options_.tick_interval, options_.RequestTimeout(), options_.joined_release,
                        options_.learners_max, options_.join_rules.has_value()});
   own_.leadership = std::make_unique<Leadership>(
-      Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &own_.network, own_.metrics, this,
-                        [this](auto done) { own_.leases->WhenTimesAreHandedOver(std::move(done)); },
-                        [this] { return own_.raft->Status(); },
-                        [this] { return own_.apply->HeldByStorage(); },
-                        [this](uint64_t id) { return own_.leader_priority->RankOf(id); }},
+      Leadership::Parts{
+          parts_.strand, parts_.clock, &cluster(), &own_.network, own_.metrics, this,
+          [this](auto done) { own_.leases->WhenTimesAreHandedOver(std::move(done)); },
+          [this] { return own_.raft->Status(); }, [this] { return own_.apply->HeldByStorage(); },
+          [this](uint64_t id) { return own_.leader_priority->RankOf(id); },
+          [this](uint64_t id) { return !own_.overview->facts().Of(id).cannot_serve; }},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
                           options_.RequestTimeout()});
   own_.versions = std::make_unique<Versions>(
@@ -186,9 +187,9 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
       consensus::RaftLoop::Parts{parts_.strand, parts_.clock, own_.events.get(), writer,
                                  parts_.cold_reader, &own_.metrics->late_heartbeats,
                                  parts_.progress, parts_.disk_free_bytes, kept_bytes, EntryHasPuts},
-      consensus::RaftLoopOptions{options_.tick_interval, own_.request_timeout,
-                                 options_.timeouts().election,
-                                 CatchUpEntries(options_.snapshot_catchup_entries)},
+      consensus::RaftLoopOptions{
+          options_.tick_interval, own_.request_timeout, options_.timeouts().election,
+          CatchUpEntries(options_.snapshot_catchup_entries), options_.write_window},
       std::move(node), std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
 }
@@ -321,13 +322,14 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
                             [this] { return CanLead(); }},
       LeaderPriority::Options{own_.identity.member_id, options_.leader_priority,
                               options_.timeouts().election});
-  own_.standbys = std::make_unique<Standbys>(this, own_.disk_guard.get(), &own_.overview->facts());
+  own_.standbys = std::make_unique<Standbys>(this, &own_.overview->facts());
+  own_.serving = std::make_unique<Serving>(this, &own_);
 }
 
 bool EtcdServer::CanLead() const {
   const absl::Duration disk_wait = std::max(own_.raft->WalWait(), own_.apply->HeldByStorage());
-  return ready() && !is_learner() && !NeverCampaigns(options_) && !own_.disk_guard->is_full() &&
-         disk_wait < options_.timeouts().election / 2;
+  return serving().obstacle() == Obstacle::kNone && !is_learner() && !NeverCampaigns(options_) &&
+         !own_.disk_guard->is_full() && disk_wait < options_.timeouts().election / 2;
 }
 
 // Older programs apply their own limit to an addition, and count every learner.
@@ -339,7 +341,17 @@ std::vector<uint64_t> EtcdServer::UncountedLearners() const {
 void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) {
   own_.network = {transport, peers};
   if (peers != nullptr) {
-    peers->Identify([this](uint64_t to) { return own_.bootstrap->IdentityFor(to); });
+    peers->Identify([this](uint64_t to) {
+      membership::PeerIdentity self = own_.bootstrap->IdentityFor(to);
+      self.log_index = own_.raft->node().last_index();
+      self.log_term = own_.raft->node().EntryTerm(self.log_index).value_or(0);
+      self.raft_term = raft_term();
+      self.revision = store().revision();
+      if (ready() && self.revision == 1 && lessor().size() == 0 && auth().revision() <= 1) {
+        self.data = membership::DataStatus::kUnused;
+      }
+      return self;
+    });
   }
   own_.raft->SetTransport(transport);
   own_.images->SetNetwork(transport, peers);
@@ -363,14 +375,19 @@ void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
   own_.leadership->Start();
   own_.bootstrap->Start();
   own_.raft->Start();
+  Housekeeping(parts_.clock->Monotonic());
   own_.compactions->Kick();
   own_.disk_guard->OnTick();
-  Housekeeping();
   own_.versions->Start();
   if (!options_.initial_election_tick_advance) return;
-  parts_.strand->PostAfter(kPeersAwaited, lifetime_.Guard([this] {
+  const auto fast_forward = lifetime_.Guard([this] {
     if (!own_.stopped) FastForwardElection();
-  }));
+  });
+  parts_.strand->PostAfter(kPeersAwaited, fast_forward);
+  // After a restart, clients may be waiting for the quorum. A pre-vote cannot disturb a leader.
+  if (options_.pre_vote && raft_term() > 1) {
+    parts_.strand->PostAfter(2 * options_.tick_interval, fast_forward);
+  }
 }
 
 // A member that has had its time to hear of a leader and has not need not wait out a whole election
@@ -464,8 +481,11 @@ void EtcdServer::Fail(const absl::Status& status) {
 
 // --- Timers --------------------------------------------------------------------------------------
 
-void EtcdServer::Housekeeping() {
-  housekeeping_timer_ = parts_.strand->PostAfter(kHousekeepingInterval, lifetime_.Guard([this] {
+// It keeps in step with raft's tick, so that the loop wakes up once for both.
+void EtcdServer::Housekeeping(absl::Duration last_due) {
+  const absl::Duration now = parts_.clock->Monotonic();
+  const absl::Duration due = std::max(last_due + kHousekeepingInterval, now);
+  housekeeping_timer_ = parts_.strand->PostAfter(due - now, lifetime_.Guard([this, due] {
     if (own_.stopped) return;
     own_.reader->OnTick();
     own_.disk->OnTick();
@@ -480,15 +500,13 @@ void EtcdServer::Housekeeping() {
     own_.overview->OnTick();
     own_.leader_priority->OnTick();
     own_.standbys->OnTick();
-    absl::Duration deadline = parts_.clock->Monotonic();
-    if (own_.apply->blocked_by_wal()) {
-      // Requests time out early, so that their clients turn to another member. A proposal still
-      // gets an election timeout to reach the leader: it may release a lock.
+    own_.serving->OnTick();
+    // These reads start again, and their clients may then be sent to another member.
+    if (own_.apply->blocked_by_wal() || serving().obstacle() == Obstacle::kDiskFull) {
       own_.reader->TimeOutUnapplied();
-      deadline += own_.request_timeout - options_.timeouts().election;
     }
-    own_.proposals->FailExpired(deadline);
-    Housekeeping();
+    own_.proposals->FailExpired(parts_.clock->Monotonic());
+    Housekeeping(due);
   }));
 }
 

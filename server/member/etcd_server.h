@@ -76,7 +76,7 @@ class EtcdServer final : public LocalMember {
   bool CanLead() const;
   std::vector<uint64_t> UncountedLearners() const;
   void BecomeReady();
-  void Housekeeping();
+  void Housekeeping(absl::Duration last_due);
   void StopAsRemoved();
   // All of Stop but raft.
   void EndService(const absl::Status& status);

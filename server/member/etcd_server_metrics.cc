@@ -3,10 +3,12 @@
 #include <string>
 #include <utility>
 
+#include "mvcc/backend/backend.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/apply/quota.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
+#include "server/consensus/throttle.h"
 #include "server/images/snapshot_installer.h"
 #include "server/member/etcd_server.h"
 #include "server/member/memory_accounting.h"
@@ -44,6 +46,15 @@ void EtcdServer::AddGauges() {
         [=, this] { return number(own_.installer->installing()); });
   gauge("etcdd_wal_kept_bytes", "Log that this member can still send, also from purged WAL files.",
         [=, this] { return number(own_.raft->FileBytesFrom(0)); });
+  gauge("etcdd_write_window_bytes",
+        "Bytes of this member's writes between proposal and apply. More wait at 48 MiB.",
+        [=, this] { return number(own_.raft->throttle().bytes_in_window()); });
+  registry.AddCounterFunction("etcdd_write_window_held_seconds_total",
+                              "Time in which at least one write has waited for the write window.",
+                              {}, [alive = lifetime_.token(), this] {
+                                if (!alive) return 0.0;
+                                return absl::ToDoubleSeconds(own_.raft->throttle().held_time());
+                              });
 
   gauge("etcd_debugging_auth_revision", "How often users, roles or permissions have changed.",
         [=, this] { return number(auth().revision()); });

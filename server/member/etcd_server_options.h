@@ -13,7 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "mvcc/store/store.h"
 #include "server/auth/auth_store.h"
 #include "server/base/client_memory.h"
@@ -65,6 +65,7 @@ struct EtcdServerOptions {
   absl::Duration warning_apply_duration = absl::Milliseconds(100);
   bool fast_lease_keep_alive = true;
   bool lease_checkpoint = false;
+  bool write_window = true;
   int bcrypt_cost = 10;
   // The common name of a verified client certificate says who asks (AUTH-047).
   bool client_cert_auth = false;

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "server/base/api_error.h"
-#include "server/member/cluster/standbys.h"
 #include "server/member/proposals.h"
+#include "server/member/status/serving.h"
 
 namespace etcdd::server {
 
@@ -25,7 +25,7 @@ void LocalMember::ProposeMemberChange(raft::ConfChangeType type, uint64_t id, st
 }
 
 bool LocalMember::refuses_as_learner() const {
-  return is_learner() && (!own_.options.standby || own_.standbys->is_corrupt());
+  return is_learner() && (!own_.options.standby || serving().Has(Obstacle::kCorrupt));
 }
 
 void LocalMember::WhenApplied(uint64_t index, LinearizableReader::Ready done) {

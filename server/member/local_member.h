@@ -28,12 +28,14 @@ class LocalMember : public MemberCore {
   MemoryAccounting& memory() const { return *own_.memory; }
   Proposals& proposals() const { return *own_.proposals; }
   const DiskWatch& disk() const { return *own_.disk; }
+  Serving& serving() const { return *own_.serving; }
 
   // --- The replicated state ---
 
   const mvcc::Backend& backend() const { return *own_.state->backend(); }
   std::string storage_version() const { return membership::StorageVersion(cluster()); }
   const apply::Quota& quota() const { return *own_.quota; }
+  const DiskGuard& disk_guard() const { return *own_.disk_guard; }
   mvcc::Store& store() const { return own_.state->store(); }
   auth::AuthStore& auth() const { return own_.state->auth(); }
   const lease::Lessor& lessor() const { return own_.state->lessor(); }

@@ -110,7 +110,7 @@ void MemberEvents::OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) 
   own_.bootstrap->OnApplied();
   own_.reader->OnApplied(member_.applied_index());
   for (auto& [id, result] : effects.results) own_.proposals->Finish(id, std::move(result), now);
-  own_.raft->OnApplied(member_.applied_term(), effects.others_bytes);
+  own_.raft->OnApplied(member_.applied_term(), effects.write_ids);
   if (effects.schedules_compaction) {
     ETCDD_FAILPOINT(compactAfterCommitScheduledCompact);
     own_.compactions->Kick();

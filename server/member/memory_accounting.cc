@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "mvcc/backend/backend.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/consensus/throttle.h"
 #include "server/member/admission/no_space_alarm.h"

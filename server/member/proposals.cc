@@ -152,11 +152,12 @@ ProposalId Proposals::ProposeWithinQuota(RequestKind kind, std::string_view body
       return 0;
     }
   }
-  if (!own_.quota->Available(cost)) {
+  if (cost > 0 && own_.disk_guard->is_full()) {
+    own_.disk_guard->Refuse(
+        [done = std::move(done)](absl::Status status) mutable { done(std::move(status), {}); });
+  } else if (!own_.quota->Available(cost)) {
     own_.no_space->Raise(
         cost, [done = std::move(done)]() mutable { done(ApiError(ErrorId::kNoSpace), {}); });
-  } else if (cost > 0 && own_.disk_guard->is_full()) {
-    done(ApiError(ErrorId::kNoSpace), {});
   } else if (cost > 0 && own_.no_space->IsRaisedByPeer()) {
     // Apply would refuse it too, but its entry would take space on a disk that may be full.
     member_.LinearizableRead([this, kind, body = std::string(body), who,

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <memory>
-#include <nlohmann/json.hpp>
 #include <utility>
 #include <vector>
 
@@ -11,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/base/check.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/url.h"
@@ -372,7 +372,7 @@ PeerRequest ReplacementQuestion(const ReplacementRequest& request, std::string_v
 }
 
 std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body) {
-  const auto object = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
+  const auto object = base::ParseJson(body);
   const auto index = object.find("applied-index");
   if (index == object.end() || !index->is_number_unsigned()) return std::nullopt;
   ReplacementRequest request{membership::MemberIdFromText(TextField(object, "cluster")),
@@ -414,7 +414,7 @@ absl::StatusOr<Successor> ParseReplacementReply(const PeerReply& reply) {
   for (const auto& [code, status] : kRefusalStatuses) {
     if (status == reply.status) return absl::Status(code, text);
   }
-  const auto object = nlohmann::json::parse(reply.body, nullptr, /*allow_exceptions=*/false);
+  const auto object = base::ParseJson(reply.body);
   const uint64_t id = membership::MemberIdFromText(TextField(object, "member"));
   if (reply.status != 200 || id == 0) return absl::UnavailableError(text);
   return Successor{id, object.value("was-learner", nlohmann::json()) == true};

@@ -1,12 +1,12 @@
 #include "server/membership/cluster.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "mvcc/backend/overlay.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -22,7 +22,7 @@ constexpr size_t kRefusedLearnersMax = 64;
 using Json = nlohmann::ordered_json;
 
 absl::StatusOr<Downgrade> DowngradeFromJson(const std::string& text) {
-  const Json object = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  const Json object = base::ParseOrderedJson(text);
   if (!object.is_object()) return absl::DataLossError("the record of the downgrade is no JSON");
   Downgrade downgrade;
   if (auto found = object.find("target-version"); found != object.end() && found->is_string()) {

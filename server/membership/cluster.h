@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "mvcc/backend/backend.h"
 #include "mvcc/backend/buckets.h"
+#include "mvcc/backend/view.h"
 #include "server/membership/member.h"
 
 namespace etcdd::membership {

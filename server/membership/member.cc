@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <charconv>
-#include <nlohmann/json.hpp>
 
 #include "server/base/coding.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -127,7 +127,7 @@ std::string MembersToJson(absl::Span<const Member> members) {
 }
 
 absl::StatusOr<std::vector<Member>> MembersFromJson(std::string_view text) {
-  const Json array = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  const Json array = base::ParseOrderedJson(text);
   if (!array.is_array()) return absl::DataLossError("this is not the JSON of a list of members");
   std::vector<Member> members;
   for (const Json& object : array) {
@@ -138,7 +138,7 @@ absl::StatusOr<std::vector<Member>> MembersFromJson(std::string_view text) {
 }
 
 absl::StatusOr<MemberChange> MemberChangeFromJson(std::string_view text) {
-  return ChangeFromJson(Json::parse(text, nullptr, /*allow_exceptions=*/false));
+  return ChangeFromJson(base::ParseOrderedJson(text));
 }
 
 absl::StatusOr<Member> MemberFromJson(std::string_view json) {
@@ -166,7 +166,7 @@ std::optional<uint64_t> MemberIdFromAttributesPath(std::string_view path) {
 }
 
 absl::StatusOr<Member> AttributesFromJson(std::string_view text) {
-  Json object = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  Json object = base::ParseOrderedJson(text);
   if (object.is_object()) object["id"] = 0;
   ETCDD_ASSIGN_OR_RETURN(MemberChange change, ChangeFromJson(object));
   return std::move(change.member);
@@ -189,7 +189,7 @@ std::string ConfStateToJson(absl::Span<const uint64_t> voters,
 }
 
 absl::StatusOr<ConfStateIds> ConfStateFromJson(std::string_view text) {
-  const Json object = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  const Json object = base::ParseOrderedJson(text);
   const auto error = absl::DataLossError("the record of who votes is not the JSON of one");
   if (!object.is_object()) return error;
   ConfStateIds ids;

@@ -13,9 +13,9 @@ namespace {
 
 using IdState = BootstrapId::State;
 // Every release sends these. Three more follow if the member tells its activity, and another three
-// if it seeks a cluster.
+// if it seeks a cluster. A member that tells of its data sends all.
 constexpr size_t kCommonFields = 9;
-constexpr size_t kAllFields = 15;
+constexpr size_t kAllFields = 18;
 using IdentityFields = std::array<uint64_t, kCommonFields>;
 
 // Field 1001 with 16 bytes, which are hex digits.
@@ -106,13 +106,17 @@ std::string EncodePeerIdentity(const PeerIdentity& identity) {
                                  static_cast<uint64_t>(identity.bootstrap.upgraded)};
   std::string text;
   for (const uint64_t one : fields) absl::StrAppend(&text, text.empty() ? "" : " ", absl::Hex(one));
-  if (identity.activity == Activity::kUntold) return text;
+  const bool tells_data = identity.raft_term != 0;
+  if (identity.activity == Activity::kUntold && !tells_data) return text;
   absl::StrAppend(&text, " ", absl::Hex(static_cast<uint64_t>(identity.activity)), " ",
                   absl::Hex(identity.log_term), " ", absl::Hex(identity.log_index));
-  if (identity.activity != Activity::kSeeksCluster) return text;
+  if (identity.activity != Activity::kSeeksCluster && !tells_data) return text;
   const EmptyMember& empty = identity.empty;
   absl::StrAppend(&text, " ", absl::Hex(empty.directory_id), " ", absl::Hex(empty.proof), " ",
                   absl::Hex(static_cast<uint64_t>(empty.consent)));
+  if (!tells_data) return text;
+  absl::StrAppend(&text, " ", absl::Hex(identity.raft_term), " ", absl::Hex(identity.revision), " ",
+                  absl::Hex(static_cast<uint64_t>(identity.data)));
   return text;
 }
 
@@ -124,7 +128,8 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
     ++count;
   }
   const auto [cluster, member, to, state, value, revision, published, to_published, upgraded,
-              activity, log_term, log_index, directory_id, proof, consent] = fields;
+              activity, log_term, log_index, directory_id, proof, consent, raft_term, last_revision,
+              data] = fields;
   constexpr auto kPublishedMax = static_cast<uint64_t>(Published::kYes);
   if (count < kCommonFields || state > static_cast<uint64_t>(IdState::kKnown) ||
       published > kPublishedMax || to_published > kPublishedMax) {
@@ -141,7 +146,10 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
       activity <= UINT8_MAX ? static_cast<Activity>(activity) : Activity::kUntold,
       log_term,
       log_index,
-      {directory_id, proof, knows_consent ? static_cast<Consent>(consent) : Consent::kNothing}};
+      {directory_id, proof, knows_consent ? static_cast<Consent>(consent) : Consent::kNothing},
+      raft_term,
+      static_cast<int64_t>(last_revision),
+      data <= UINT8_MAX ? static_cast<DataStatus>(data) : DataStatus::kUntold};
 }
 
 PeerIdentity IdentityInHeaders(std::string_view identity_header, std::string_view cluster_header) {

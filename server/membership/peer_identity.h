@@ -83,6 +83,14 @@ struct EmptyMember {
 // The first 64 bits of a JoinProof; 0 for a text that is none.
 uint64_t ShortProof(std::string_view proof);
 
+// What a member knows about the worth of its data. The numbers are sent.
+enum class DataStatus : uint8_t {
+  kUntold = 0,    // clients may have written to it
+  kUnused = 1,    // no client has stored anything
+  kYields = 2,    // the member will not serve it beside another history
+  kReplaced = 3,  // the member has seen the cluster of a failover that removed it
+};
+
 // What one end says about itself and about the member that it addresses. An id of 0 is not known.
 struct PeerIdentity {
   uint64_t cluster_id = 0;
@@ -92,10 +100,15 @@ struct PeerIdentity {
   Published published = Published::kUnknown;
   Published to_published = Published::kUnknown;
   Activity activity = Activity::kUntold;
-  // Only during a failover: the last entry that the member has from its former cluster.
+  // The member's last entry; during a failover, the last one of its former cluster. 1.2.0 tells it
+  // only then.
   uint64_t log_term = 0;
   uint64_t log_index = 0;
   EmptyMember empty = {};  // only with Activity::kSeeksCluster
+  // The highest that the member knows, also of a cluster that has replaced its own.
+  uint64_t raft_term = 0;
+  int64_t revision = 0;
+  DataStatus data = DataStatus::kUntold;
 
   bool operator==(const PeerIdentity&) const = default;
 };

@@ -1,13 +1,12 @@
 #include "server/membership/peer_version.h"
 
-#include <nlohmann/json.hpp>
-
+#include "server/base/json.h"
 #include "server/config/version.h"
 
 namespace etcdd::membership {
 
 std::optional<PeerVersion> ParsePeerVersion(const server::PeerReply& reply) {
-  const auto object = nlohmann::json::parse(reply.body, nullptr, /*allow_exceptions=*/false);
+  const auto object = base::ParseJson(reply.body);
   if (reply.status != 200 || !object.is_object()) return std::nullopt;
   const auto text = [&object](const char* key) {
     const auto found = object.find(key);

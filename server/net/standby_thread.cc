@@ -9,7 +9,6 @@ namespace {
 
 // A call that hangs holds up the loop for one to two such intervals.
 constexpr std::chrono::milliseconds kLookInterval(10);
-constexpr int kIdleLooksMax = 100;
 
 }  // namespace
 
@@ -42,16 +41,13 @@ void StandbyThread::RunBlocking(base::Task call) {
 
 void StandbyThread::Watch() {
   std::unique_lock lock(mutex_);
-  int idle_looks = 0;
   while (!ending_) {
     const uint64_t calls_before = calls_;
     changed_.wait_for(lock, kLookInterval, [this] { return ending_; });
-    if (calls_ != calls_before) {
-      idle_looks = 0;
-    } else if (in_call_) {
+    if (calls_ != calls_before) continue;
+    if (in_call_) {
       TakeOver(lock);
-    } else if (++idle_looks >= kIdleLooksMax) {
-      idle_looks = 0;
+    } else {
       asleep_ = true;
       changed_.wait(lock, [this] { return !asleep_ || ending_; });
     }

@@ -3,8 +3,8 @@
 // Keeps an event loop running while its thread is blocked in a call that is usually short, such as
 // fsync. If the call takes long, a standby thread runs the loop until the call returns (ADR 0002).
 //
-// The standby thread polls, so frequent calls do not pay for waking it. It sleeps after one second
-// without a call, and the next call wakes it.
+// The standby thread polls, so frequent calls do not pay for waking it. It sleeps after one
+// interval without a call, and the next call wakes it.
 //
 // Only the loop's own thread may call RunBlocking and the destructor.
 

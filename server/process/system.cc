@@ -14,7 +14,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
-#include "server/base/disk/volume.h"
 #include "server/base/seccomp.h"
 #include "server/net/front_door.h"
 
@@ -73,10 +72,6 @@ absl::Status LockMemory() {
         absl::StrCat("--memory-mlock: mlockall: ", std::strerror(errno)));
   }
   return absl::OkStatus();
-}
-
-uint64_t DiskFreeBytes(const std::string& path) {
-  return base::VolumeFreeBytes(path.c_str()).value_or(UINT64_MAX);
 }
 
 }  // namespace etcdd::server

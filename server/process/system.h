@@ -1,12 +1,10 @@
 #pragma once
 
-// What the daemon asks of the machine around it: file descriptors, locked memory and disk space.
+// What the daemon asks of the machine around it: file descriptors and locked memory.
 //
 // Thread-safe.
 
 #include <cstddef>
-#include <cstdint>
-#include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -21,8 +19,5 @@ absl::StatusOr<size_t> MakeRoomForConnections();
 // (--memory-mlock). An error when the process may not lock as much as it will need: it would fail
 // later, in the middle of its work.
 absl::Status LockMemory();
-
-// What this process may still write to the disk that `path` is on; UINT64_MAX: it cannot be told.
-uint64_t DiskFreeBytes(const std::string& path);
 
 }  // namespace etcdd::server

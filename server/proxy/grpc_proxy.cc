@@ -4,13 +4,16 @@
 #include <utility>
 #include <vector>
 
+#include "absl/hash/hash.h"
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
 #include "server/base/log.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/base/strict_fields.h"
 #include "server/proxy/caller.h"
 #include "server/rpc/api_services.h"
 #include "server/rpc/methods.h"
+#include "server/rpc/proxied_connection.h"
 #include "server/rpc/request_keys.h"
 
 namespace etcdd::proxy {
@@ -193,6 +196,14 @@ void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,
                     Upstream::Answer answer) {
   const std::string method(call->method());
   RequestStart start{method, MetadataOf(*call), call->deadline()};
+  // These decide what a member answers when it cannot serve.
+  for (const std::string_view name : {base::kClientVersionKey, {base::kWantsReasonKey}}) {
+    if (const auto value = call->metadata(name)) start.metadata.emplace_back(name, *value);
+  }
+  // Clients of a Unix socket have no address. Behind a chain of proxies, each adds its part.
+  const size_t connection =
+      absl::HashOf(call->memory_owner(), call->metadata(rpc::kProxiedConnectionKey).value_or(""));
+  start.metadata.emplace_back(rpc::kProxiedConnectionKey, absl::StrCat(connection));
   Upstream::Cancel cancel = upstream_->Ask(
       std::move(start), std::move(body), rpc::MethodAt(method).proxy == rpc::Proxy::kRepeat,
       [this, method, began = upstream_->loop().now(), answer = std::move(answer)](

@@ -406,7 +406,9 @@ void JoinedWatches::OnEnd(RequestEnd end) {
       end.status.ok() || absl::IsUnavailable(end.status) || absl::IsCancelled(end.status);
   if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
   if (!resumes_ || !lost) return FailClients(end.status);
-  if (wants_leader && !answered_) return FailClients(base::ApiError(base::ErrorId::kNoLeader));
+  if (wants_leader && !answered_ && !end.untouched) {
+    return FailClients(base::ApiError(base::ErrorId::kNoLeader));
+  }
   if (base::IsApiError(end.status, base::ErrorId::kNoLeader)) return FailClients(end.status);
   resume_timer_.Schedule(
       &upstream_->loop().timers(),

@@ -1,11 +1,11 @@
 #include "server/proxy/member_names.h"
 
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 
 namespace etcdd::proxy {
@@ -25,7 +25,7 @@ std::string RegistrationText(const MemberNamesOptions& options) {
 
 // Empty when `object` is no JSON object with such a text.
 std::string TextOf(const std::string& object, const char* name) {
-  const Json json = Json::parse(object, nullptr, /*allow_exceptions=*/false);
+  const Json json = base::ParseJson(object);
   const auto found = json.find(name);
   return found != json.end() && found->is_string() ? found->get<std::string>() : "";
 }

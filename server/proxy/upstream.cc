@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/base/retry_elsewhere.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -160,6 +161,7 @@ class Upstream::Unary final : private AnswerHandler {
   void OnEnd(RequestEnd end) override {
     const bool lost = repeatable_ && end.lost;
     if ((end.untouched || lost) && tries_left_ > 0) return Try();
+    if (end.untouched) end.status = base::RetryElsewhere();
     if (end.status.ok() && !reply_.has_value()) {
       end.status = absl::InternalError("the member answered without a message");
     }

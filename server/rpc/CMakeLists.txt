@@ -1,6 +1,6 @@
 # What a request is to us, free of any transport; all that a front end needs.
 etcdd_library(NAME etcdd_rpc_call
-  HEADERS call.h call_trace.h
+  HEADERS call.h call_trace.h proxied_connection.h
   DEPENDS etcdd_auth_info etcdd_base absl::any_invocable absl::status absl::time)
 
 # The table of methods, which the gateway and the proxy read too.

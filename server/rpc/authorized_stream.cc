@@ -52,9 +52,10 @@ void AuthorizedStream::Serve(Authorizer* authorizer, const Method* method,
   self->inner_->SetEvents(std::move(events));
   authorizer->Add(self);
   handler(self);
-  if (authorizer->quorum_wait().ready()) return self->AwaitLogin();
+  const std::optional<QuorumWait::Need> need = authorizer->quorum_wait().Lacks(*method);
+  if (!need.has_value()) return self->AwaitLogin();
   self->Pause();
-  authorizer->quorum_wait().Await(QuorumWait::Need::kReady, [self](absl::Status status) {
+  authorizer->quorum_wait().Await(*self->inner_, *need, [self](absl::Status status) {
     if (!status.ok()) return self->Finish(std::move(status));
     if (self->over_) return;
     self->paused_ = false;
@@ -219,7 +220,7 @@ void AuthorizedStream::Refuse(std::string message, absl::Status verdict) {
     self->TellAuditor(message, status);
     self->Finish(Authorizer::Refusal(*self->inner_, *self->method_, std::move(status)));
   };
-  authorizer_->quorum_wait().Await(QuorumWait::Need::kAuditRoom, std::move(refuse));
+  authorizer_->quorum_wait().Await(*inner_, QuorumWait::Need::kAuditRoom, std::move(refuse));
 }
 
 void AuthorizedStream::CatchUpAndDeliver(std::string message) {
@@ -238,7 +239,7 @@ void AuthorizedStream::CatchUpAndDeliver(std::string message) {
 void AuthorizedStream::AwaitAuditAndDeliver(std::string message) {
   paused_ = true;
   authorizer_->quorum_wait().Await(
-      QuorumWait::Need::kAuditRoom,
+      *inner_, QuorumWait::Need::kAuditRoom,
       [self = shared_from_this(), message = std::move(message)](auto status) {
         if (self->over_) return;
         if (!status.ok()) {
@@ -254,6 +255,13 @@ void AuthorizedStream::AwaitAuditAndDeliver(std::string message) {
 void AuthorizedStream::TellAuditor(std::string_view message, const absl::Status& verdict) const {
   if (authorizer_->auditor() != nullptr)
     authorizer_->auditor()->OnVerdict(*inner_, message, verdict);
+}
+
+void AuthorizedStream::OnOutage() {
+  QuorumWait& wait = authorizer_->quorum_wait();
+  if (over_ || !wait.MustMove(*inner_, *method_)) return;
+  if (parts_.has_value() && IsGoClient(*inner_)) parts_->before_move();
+  Finish(wait.SendAway());
 }
 
 void AuthorizedStream::OnAuthChanged() {

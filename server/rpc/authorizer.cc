@@ -5,6 +5,7 @@
 
 #include "server/base/api_error.h"
 #include "server/base/log.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/base/status_macros.h"
 #include "server/concurrency/store_calls.h"
 #include "server/rpc/permissions.h"
@@ -25,12 +26,16 @@ std::string_view TokenOf(const CallContext& context) {
 }
 
 Authorizer::Authorizer(server::LocalMember* server) : server_(server), auth_(&server->auth()) {
-  server->apply_loop().OnAuthChanged(lifetime_.Guard([this] {
-    // A copy: a request that ends may start another.
-    for (const auto& each : std::vector(open_)) {
-      if (const auto request = each.lock()) request->OnAuthChanged();
-    }
-  }));
+  server->apply_loop().OnAuthChanged(
+      lifetime_.Guard([this] { TellOpen(&OpenRequest::OnAuthChanged); }));
+  server->serving().OnOutage(lifetime_.Guard([this] { TellOpen(&OpenRequest::OnOutage); }));
+}
+
+void Authorizer::TellOpen(void (OpenRequest::*event)()) {
+  // A copy: a request that ends may start another.
+  for (const auto& each : std::vector(open_)) {
+    if (const auto request = each.lock()) ((*request).*event)();
+  }
 }
 
 absl::StatusOr<auth::AuthInfo> Authorizer::Identify(CallContext& call) const {
@@ -78,7 +83,8 @@ absl::Status Authorizer::Refusal(const CallContext& call, const Method& method,
     ETCDD_LOG(kWarn, "invalid auth token",
               {{"token-fingerprint", auth::TokenFingerprint(TokenOf(call))}});
   }
-  return method.is_recipe() ? concurrency::AsUnknown(status) : std::move(status);
+  if (!method.is_recipe() || base::IsRetryElsewhere(status)) return status;
+  return concurrency::AsUnknown(status);
 }
 
 bool Authorizer::IsTokenAhead(const CallContext& call) const {

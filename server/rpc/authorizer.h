@@ -45,6 +45,8 @@ class OpenRequest {
   virtual ~OpenRequest() = default;
   // Runs before the result of any later log entry can be sent.
   virtual void OnAuthChanged() = 0;
+  // Ends the request if QuorumWait::MustMove says so.
+  virtual void OnOutage() = 0;
 };
 
 class Authorizer {
@@ -57,6 +59,7 @@ class Authorizer {
   server::LocalMember* server() const { return server_; }
   const auth::AuthStore& auth() const { return *auth_; }
   QuorumWait& quorum_wait() { return quorum_wait_; }
+  const QuorumWait& quorum_wait() const { return quorum_wait_; }
   CallLoad& load() { return load_; }
   // Null without an audit log.
   Auditor* auditor() const { return quorum_wait_.auditor(); }
@@ -104,10 +107,11 @@ class Authorizer {
   // across leader changes.
   void CatchUp(absl::AnyInvocable<void(absl::Status)> done);
 
-  // Notifies `request` of auth changes until it is destroyed.
+  // Notifies `request` of auth changes and outages until it is destroyed.
   void Add(std::weak_ptr<OpenRequest> request);
 
  private:
+  void TellOpen(void (OpenRequest::*event)());
   absl::Status Record(CallContext& call, absl::StatusOr<auth::AuthInfo> who) const;
 
   server::LocalMember* const server_;

@@ -141,6 +141,8 @@ class CallContext {
   // First value of a request header (lower-case name), or nullopt. Binary ("-bin") values are
   // already base64-decoded.
   virtual std::optional<std::string_view> metadata(std::string_view name) const = 0;
+  // False for the JSON gateway.
+  virtual bool is_grpc() const { return false; }
   // Remote address as text, "127.0.0.1:41234".
   virtual std::string_view peer() const = 0;
   // Common name of the client's verified TLS certificate; empty without one.
@@ -212,12 +214,19 @@ class Stream : public CallContext {
   virtual void Finish(absl::Status status) = 0;
 };
 
+// Below the two seconds that etcdctl gives a connection.
+inline constexpr absl::Duration kConnectionDelay = absl::Seconds(1);
+
 // Where front ends deliver requests. Implemented over the service handlers.
 class Dispatcher {
  public:
   virtual ~Dispatcher() = default;
   enum class MethodKind { kUnknownService, kUnknownMethod, kUnary, kStream };
   virtual MethodKind Classify(std::string_view method) const = 0;
+  // What a new gRPC connection gets. Unless it is kServe, the answer base::RetryElsewhere also ends
+  // its connection. The client then uses other members until it has connected again.
+  enum class Connections { kServe, kDelay, kRefuse };
+  virtual Connections connections() const { return Connections::kServe; }
   // The front end keeps the Call alive until Finish; it hands over ownership here, the handler
   // side drops it after Finish. Requires: Classify(call->method()) == kUnary.
   virtual void Dispatch(std::shared_ptr<Call> call) = 0;

@@ -65,7 +65,7 @@ absl::StatusOr<std::vector<std::string>> PeerUrls(const Message& request) {
 template <typename Check>
 const ClusterParts* AdmitChange(const RequestTo<ClusterParts>& request, const Check& check) {
   const ClusterParts* const parts =
-      request.Admit(request.is_cut_off() ? Effect::kLocalRead : Effect::kRead);
+      request.Admit(request.lacks_leader() ? Effect::kLocalRead : Effect::kRead);
   if (parts == nullptr) return nullptr;
   absl::Status status = check(*parts);
   if (status.ok()) return request.Admit(Effect::kChange);

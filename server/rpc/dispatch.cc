@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/base/text/utf8.h"
 #include "server/member/local_member.h"
 #include "server/metrics/server_metrics.h"
@@ -58,25 +59,6 @@ void AddCounters(const base::Metrics::Labels& labels, server::ServerMetrics& met
 }
 
 constexpr int kChecksWithoutLeaderMax = 3;
-
-bool RequiresLeader(const CallContext& context) {
-  const auto leader = context.metadata("hasleader");
-  return leader.has_value() && *leader == "true";
-}
-
-void FinishStreams(const std::vector<std::weak_ptr<Stream>>& streams, base::ErrorId error) {
-  for (const auto& weak : streams) {
-    if (auto stream = weak.lock()) stream->Finish(base::ApiError(error));
-  }
-}
-
-// An operator needs these to learn why there is no quorum, and from which member to recover.
-QuorumWait::Need NeedAtStart(const Method& method) {
-  const bool shows_member = method.path == "/etcdserverpb.Maintenance/Status" ||
-                            method.path == "/etcdserverpb.Cluster/MemberList" ||
-                            method.path == "/etcdd.v1.Overview/Get";
-  return shows_member ? QuorumWait::Need::kOwnLog : QuorumWait::Need::kReady;
-}
 
 }  // namespace
 
@@ -174,8 +156,9 @@ void ServiceDispatcher::Dispatch(std::shared_ptr<Call> call) {
   if (entry.unary != nullptr) return entry.unary(std::move(call));
   const TracedHandler traced(call->admission().trace);
   traced.OnMessage(call->request());
-  if (authorizer_.quorum_wait().ready()) return entry.route.handler(Request(std::move(call)));
-  Request(std::move(call)).RunAgainWith(NeedAtStart(*entry.route.method));
+  const auto need = authorizer_.quorum_wait().Lacks(*entry.route.method);
+  if (need.has_value()) return Request(std::move(call)).RunAgainWith(*need);
+  entry.route.handler(Request(std::move(call)));
 }
 
 void ServiceDispatcher::Dispatch(std::shared_ptr<Stream> stream) {
@@ -218,12 +201,23 @@ void ServiceDispatcher::CheckStreams() {
   checks_without_leader_ = lacks_leader ? checks_without_leader_ + 1 : 0;
   if (checks_without_leader_ >= kChecksWithoutLeaderMax) {
     checks_without_leader_ = 0;
-    FinishStreams(std::exchange(leader_required_, {}), base::ErrorId::kNoLeader);
+    for (const auto& weak : std::exchange(leader_required_, {})) {
+      if (auto stream = weak.lock()) stream->Finish(base::ApiError(base::ErrorId::kNoLeader));
+    }
   }
   if (server_->refuses_as_learner()) {
-    FinishStreams(std::exchange(served_as_standby_, {}), base::ErrorId::kNotSupportedForLearner);
+    for (const auto& weak : std::exchange(served_as_standby_, {})) {
+      if (auto stream = weak.lock()) stream->Finish(LearnerRefusal(*stream));
+    }
   }
   ScheduleStreamCheck();
+}
+
+// After a learner's error, the Go client repeats a call elsewhere, but ends a watch for good.
+absl::Status ServiceDispatcher::LearnerRefusal(const CallContext& context) const {
+  const bool moves =
+      server_->is_standby() && context.method().ends_with(".Watch/Watch") && IsGoClient(context);
+  return moves ? base::RetryElsewhere() : base::ApiError(base::ErrorId::kNotSupportedForLearner);
 }
 
 absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) {
@@ -234,13 +228,15 @@ absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) 
   if (begin_trace_ != nullptr) context.admission().trace = begin_trace_(context);
   if (server_->stopped()) return base::ApiError(base::ErrorId::kStopped);
   if (entry.route.method->learners == Learners::kRefuse && server_->refuses_as_learner()) {
-    return base::ApiError(base::ErrorId::kNotSupportedForLearner);
+    return LearnerRefusal(context);
   }
-  const std::string_view version = context.metadata("client-api-version").value_or("unknown");
+  const std::string_view version = context.metadata(base::kClientVersionKey).value_or("unknown");
   if (!base::IsUtf8(version)) return base::ApiError(base::ErrorId::kInvalidClientAPIVersion);
   client_versions_.Count(version, entry.route.is_stream);
   if (RequiresLeader(context) && !server_->expects_leader()) {
-    return base::ApiError(base::ErrorId::kNoLeader);
+    // Clients take this error as final, and etcd does not give it before it is ready.
+    const bool is_sent_away = context.is_grpc() && !quorum_wait().Has(QuorumWait::Need::kReady);
+    return is_sent_away ? quorum_wait().SendAway() : base::ApiError(base::ErrorId::kNoLeader);
   }
   return absl::OkStatus();
 }

@@ -71,6 +71,7 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   uint64_t calls() const;
 
   MethodKind Classify(std::string_view method) const override;
+  Connections connections() const override { return authorizer_.quorum_wait().connections(); }
   void Dispatch(std::shared_ptr<Call> call) override;
   void Dispatch(std::shared_ptr<Stream> stream) override;
 
@@ -92,6 +93,7 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   Entry& EntryOf(std::string_view method, bool is_stream);
   // Counts the request, and checks what needs no caller.
   absl::Status Begin(const Entry& entry, CallContext& context);
+  absl::Status LearnerRefusal(const CallContext& context) const;
   void OnEnd(CallContext& call, int64_t took_ns, const base::Reply& reply) override;
   // Ends streams that the member can no longer serve: those that asked for a leader when there has
   // been none for a while (SRV-041), and those of a standby that has turned out to be corrupt.

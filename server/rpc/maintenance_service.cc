@@ -107,7 +107,7 @@ void Defragment(RequestTo<MaintenanceParts> request) {
 void MoveLeader(RequestTo<MaintenanceParts> request, const etcdserverpb::MoveLeaderRequest& asked) {
   // Other members refuse it at once, also without a leader.
   const MaintenanceParts* const parts =
-      request.Admit(request.is_cut_off() ? Effect::kLocalRead : Effect::kRead);
+      request.Admit(request.lacks_leader() ? Effect::kLocalRead : Effect::kRead);
   if (parts == nullptr) return;
   if (parts->member->is_leader() && request.Admit(Effect::kChange) == nullptr) return;
   parts->member->leadership().Move(asked.targetid(), std::move(request).Answer());

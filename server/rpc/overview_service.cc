@@ -3,7 +3,7 @@
 
 #include "proto/overview.pb.h"
 #include "server/health/condition_texts.h"
-#include "server/health/member/overview.h"
+#include "server/member/status/overview.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {

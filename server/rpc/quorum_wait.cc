@@ -1,23 +1,78 @@
 #include "server/rpc/quorum_wait.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/base/api_error.h"
+#include "server/base/retry_elsewhere.h"
+#include "server/rpc/authorizer.h"
 
 namespace etcdd::rpc {
+namespace {
+
+using server::Obstacle;
+
+constexpr absl::Duration kReviewInterval = absl::Milliseconds(50);
+// The Go client tries 100 times, with hardly a pause. Each try waits so long, or a client with one
+// endpoint would give up sooner than it does with etcd.
+constexpr absl::Duration kGoTryMin = absl::Milliseconds(250);
+constexpr int kGoTries = 100;
+// A client hears the cause so long before its deadline, and learns that its write had no effect.
+constexpr absl::Duration kAnswerAhead = absl::Milliseconds(150);
+
+// Their clients wait for the writes of others.
+bool AwaitsEvents(const Method& method) {
+  return method.permission == Permission::kReadWatchedRange || method.is_recipe();
+}
+
+bool IsKeepAlive(const Method& method) { return method.path.ends_with("/LeaseKeepAlive"); }
+
+// An operator needs these to learn why there is no quorum, and from which member to recover.
+bool ShowsMember(const Method& method) {
+  return method.path == "/etcdserverpb.Maintenance/Status" ||
+         method.path == "/etcdserverpb.Cluster/MemberList" ||
+         method.path == "/etcdd.v1.Overview/Get";
+}
+
+}  // namespace
+
+bool IsGoClient(const CallContext& call) {
+  return call.is_grpc() && call.metadata(base::kClientVersionKey).has_value();
+}
+
+bool RequiresLeader(const CallContext& call) { return call.metadata("hasleader") == "true"; }
 
 void QuorumWait::SetReady(bool ready) {
-  ready_ = ready;
+  serving_.SetPreparing(!ready);
   // Not from here: the member becomes ready in the middle of an apply.
   server_->strand().Post(lifetime_.Guard([this] { Review(); }));
 }
 
 bool QuorumWait::Has(Need need) const {
   if (need == Need::kAuditRoom) return auditor_ == nullptr || auditor_->HasRoom();
-  if (need == Need::kMajority) return !server_->leadership().IsCutOff();
-  if (ready_ || need == Need::kReady) return ready_;
+  if (need == Need::kCluster) return serving_.follows_cluster();
+  if (serving_.obstacle() != Obstacle::kStarting) return true;
   // A member that joins has an empty log.
-  return HasAppliedOwnLog() && server_->cluster().member(server_->identity().member_id) != nullptr;
+  return need == Need::kOwnLog && HasAppliedOwnLog() &&
+         server_->cluster().member(server_->identity().member_id) != nullptr;
+}
+
+std::optional<QuorumWait::Need> QuorumWait::Lacks(const Method& method) const {
+  switch (serving_.obstacle()) {
+    case Obstacle::kStarting:
+      return ShowsMember(method) ? Need::kOwnLog : Need::kReady;
+    case Obstacle::kNoLeader:
+      if (IsKeepAlive(method)) return Need::kCluster;
+      break;
+    case Obstacle::kDiskFull:  // even a serializable read would get older without a limit
+      if (AwaitsEvents(method) || method.path.starts_with("/etcdserverpb.KV/")) {
+        return Need::kCluster;
+      }
+      break;
+    default:
+      break;
+  }
+  return std::nullopt;
 }
 
 bool QuorumWait::HasAppliedOwnLog() const {
@@ -25,26 +80,85 @@ bool QuorumWait::HasAppliedOwnLog() const {
   return !server_->has_leader() && server_->applied_index() >= server_->committed_index();
 }
 
-void QuorumWait::Await(Need need, Done done) {
-  const absl::Duration now = server_->clock().Monotonic();
-  AnswerOrKeep({need, now + server_->options().RequestTimeout(), std::move(done)});
+bool QuorumWait::MustMove(const CallContext& call, const Method& method) const {
+  const bool resumes = IsGoClient(call) && !method.is_recipe();
+  switch (serving_.obstacle()) {
+    case Obstacle::kNoLeader:
+      // All members may lack one, so no client must get an error. A watcher with a password logs
+      // in again, and its watches end for good if that fails.
+      return resumes && !RequiresLeader(call) &&
+             (IsKeepAlive(method) || (AwaitsEvents(method) && TokenOf(call).empty()));
+    case Obstacle::kDiskFull:
+      return AwaitsEvents(method);
+    case Obstacle::kBehind:
+      return AwaitsEvents(method) &&
+             (resumes || serving_.Outage() >= server_->options().RequestTimeout());
+    default:
+      return false;
+  }
 }
 
-std::optional<absl::Status> QuorumWait::Verdict(const Waiter& waiter) const {
-  using base::ErrorId;
-  if (server_->stopped()) return base::ApiError(ErrorId::kStopped);
+bool QuorumWait::is_closed() const {
+  const Obstacle obstacle = serving_.obstacle();
+  return obstacle == Obstacle::kStarting || obstacle == Obstacle::kDiskFull;
+}
+
+absl::Status QuorumWait::SendAway() {
+  sent_away_at_ = server_->clock().Monotonic();
+  return base::RetryElsewhere();
+}
+
+Dispatcher::Connections QuorumWait::connections() const {
+  using enum Dispatcher::Connections;
+  if (!is_closed() || server_->clock().Monotonic() - sent_away_at_ >= kConnectionDelay) {
+    return kServe;
+  }
+  return serving_.obstacle() == Obstacle::kStarting ? kDelay : kRefuse;
+}
+
+void QuorumWait::Await(const CallContext& call, Need need, Done done) {
+  if (!server_->stopped() && Has(need)) return done(absl::OkStatus());
+  Client client = call.is_grpc() ? Client::kGrpc : Client::kGateway;
+  if (IsGoClient(call) && base::IsRepeatedByGoClient(call.method())) client = Client::kGo;
+  if (need == Need::kOwnLog || call.metadata(base::kWantsReasonKey)) client = Client::kOperator;
+  const absl::Duration now = server_->clock().Monotonic();
+  const absl::Duration left = call.deadline() - now;
+  absl::Duration wait = server_->options().RequestTimeout();
+  if (need != Need::kAuditRoom) {
+    wait = client == Client::kGo ? std::min(std::max(kGoTryMin, wait / kGoTries), left / 4)
+                                 : std::min(wait, left - kAnswerAhead);
+  }
+  AnswerOrKeep({need, client, now + wait, std::move(done)});
+}
+
+std::optional<absl::Status> QuorumWait::Verdict(const Waiter& waiter) {
+  if (server_->stopped()) return base::ApiError(base::ErrorId::kStopped);
   if (Has(waiter.need)) return absl::OkStatus();
+  bool is_due = server_->clock().Monotonic() >= waiter.deadline;
   if (waiter.need == Need::kAuditRoom) {
-    if (server_->clock().Monotonic() < waiter.deadline) return std::nullopt;
+    if (!is_due) return std::nullopt;
     return absl::UnavailableError(
         "etcdserver: the audit log cannot be written, so the request was not carried out; look at "
         "the disk of --audit-log-path");
   }
-  if (waiter.need != Need::kOwnLog && server_->leadership().LacksMajority()) {
-    return base::ApiError(ErrorId::kNoLeader);
+  const Obstacle obstacle = serving_.obstacle();
+  switch (waiter.client) {
+    case Client::kGo:
+      if (is_closed() || is_due) return SendAway();
+      break;
+    case Client::kGrpc:
+      if (is_closed()) return SendAway();
+      break;
+    case Client::kGateway:
+      if (obstacle == Obstacle::kDiskFull || (is_closed() && is_due)) return base::RetryElsewhere();
+      break;
+    case Client::kOperator:
+      is_due |= waiter.need != Need::kOwnLog &&
+                (obstacle > Obstacle::kNoLeader || server_->leadership().LacksMajority());
+      break;
   }
-  if (server_->clock().Monotonic() < waiter.deadline) return std::nullopt;
-  return base::ApiError(server_->has_leader() ? ErrorId::kTimeout : ErrorId::kNoLeader);
+  if (!is_due) return std::nullopt;
+  return serving_.Check(obstacle);
 }
 
 void QuorumWait::AnswerOrKeep(Waiter waiter) {
@@ -53,7 +167,7 @@ void QuorumWait::AnswerOrKeep(Waiter waiter) {
   }
   waiters_.push_back(std::move(waiter));
   if (std::exchange(review_due_, true)) return;
-  server_->strand().PostAfter(server_->options().tick_interval, lifetime_.Guard([this] {
+  server_->strand().PostAfter(kReviewInterval, lifetime_.Guard([this] {
     review_due_ = false;
     Review();
   }));

@@ -1,8 +1,11 @@
 #pragma once
 
-// Holds requests while this member cannot serve them: it cannot reach a quorum, or it has started
-// and is not ready yet (SRV-001). They continue if that ends before the request timeout. Once the
-// member knows that there is no quorum, they fail with `no leader` and have had no effect.
+// Holds requests while this member cannot serve them (member/status/serving.h), or sends their
+// clients to another member (ADR 0038). A request that fails here has had no effect.
+//
+// Where etcd takes no connection, at a start and with a full disk, all gRPC clients are sent away.
+// Where etcd lets requests wait, only its Go client is: that one repeats them for long enough even
+// if it has no other endpoint.
 //
 // Requests also wait here when the audit log is full and must not drop events.
 //
@@ -16,56 +19,74 @@
 #include "absl/time/time.h"
 #include "server/base/lifetime.h"
 #include "server/member/local_member.h"
+#include "server/member/status/serving.h"
 #include "server/rpc/auditor.h"
+#include "server/rpc/call.h"
+#include "server/rpc/methods.h"
 
 namespace etcdd::rpc {
+
+bool IsGoClient(const CallContext& call);
+bool RequiresLeader(const CallContext& call);
 
 class QuorumWait {
  public:
   enum class Need {
     kOwnLog,    // the member is ready, or has applied its own log and knows its cluster
     kReady,     // the member is ready
-    kMajority,  // it has a leader, or reaches enough voters to elect one
+    kCluster,   // it follows the cluster
     kAuditRoom  // the audit log can accept an event
   };
 
   // `server` must outlive this object.
-  explicit QuorumWait(server::LocalMember* server) : server_(server) {}
+  explicit QuorumWait(server::LocalMember* server) : server_(server), serving_(server->serving()) {}
 
   // Initially true. Only a member that accepts clients before it is ready sets it to false.
-  bool ready() const { return ready_; }
   void SetReady(bool ready);
 
   // Null means no audit log. `auditor` must stay alive while it is set.
   void SetAuditor(Auditor* auditor) { auditor_ = auditor; }
   Auditor* auditor() const { return auditor_; }
-  // Resumes the requests whose need is met. Also runs at every tick while requests wait.
+  // Resumes the requests whose need is met. Also runs regularly while requests wait.
   void Review();
 
   bool Has(Need need) const;
+  // What a new request must wait for before its handler sees it.
+  std::optional<Need> Lacks(const Method& method) const;
   // Whether the member has no leader and has applied all that it can without one.
   bool HasAppliedOwnLog() const;
   // Calls `done` with OK once `need` is met, or with the error for the client. `done` may run
   // before Await returns.
   using Done = absl::AnyInvocable<void(absl::Status)>;
-  void Await(Need need, Done done);
+  void Await(const CallContext& call, Need need, Done done);
+
+  // Whether this open request should end, because only another member can go on with it.
+  bool MustMove(const CallContext& call, const Method& method) const;
+  // Returns the answer for a client that is sent to another member.
+  absl::Status SendAway();
+  Dispatcher::Connections connections() const;
 
  private:
+  enum class Client { kGo, kGrpc, kGateway, kOperator };
   struct Waiter {
     Need need;
+    Client client;
     absl::Duration deadline;
     Done done;
   };
 
+  // Whether etcd would take no connection in this state.
+  bool is_closed() const;
   // Returns nullopt if the request must keep waiting.
-  std::optional<absl::Status> Verdict(const Waiter& waiter) const;
+  std::optional<absl::Status> Verdict(const Waiter& waiter);
   void AnswerOrKeep(Waiter waiter);
 
   server::LocalMember* const server_;
+  server::Serving& serving_;
   Auditor* auditor_ = nullptr;
-  bool ready_ = true;
   bool review_due_ = false;
   std::vector<Waiter> waiters_;
+  absl::Duration sent_away_at_ = -absl::InfiniteDuration();
   base::Lifetime lifetime_;
 };
 

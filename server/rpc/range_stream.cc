@@ -48,11 +48,12 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     absl::Status status = CheckRangeStream(range_);
     if (!status.ok()) return Finish(std::move(status));
     if (range_.serializable) return Begin(absl::OkStatus());
-    if (server_->leadership().LacksMajority()) {
-      return Finish(base::ApiError(base::ErrorId::kNoLeader));
-    }
-    server_->LinearizableRead(
-        [self = shared_from_this()](absl::Status ready) { self->Begin(std::move(ready)); });
+    auto read = [self = shared_from_this()](absl::Status serves) {
+      if (!serves.ok()) return self->Begin(std::move(serves));
+      self->server_->LinearizableRead(
+          [self](absl::Status ready) { self->Begin(std::move(ready)); });
+    };
+    stream_->authorizer().quorum_wait().Await(stream_->context(), QuorumWait::Need::kCluster, read);
   }
 
   void Begin(absl::Status ready) {

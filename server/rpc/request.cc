@@ -2,7 +2,9 @@
 
 #include "server/base/api_error.h"
 #include "server/base/check.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/metrics/top/names.h"
+#include "server/rpc/proxied_connection.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -28,18 +30,15 @@ bool IsCheckedByApply(Permission permission) {
          permission == Permission::kReadQueueWriteOwn;
 }
 
-absl::Status DiskStalled() {
-  return absl::UnavailableError(
-      "etcdserver: this member's disk is stalled, so the request was not carried out; retry "
-      "through another member");
-}
-
 // The name of a certificate counts as a user also while authentication is off.
 void IdentifyWriter(const Call& call, auth::AuthInfo* who) {
   std::string_view user = who->username;
   if (user.empty()) user = call.certificate_common_name();
   who->connection = std::hash<const void*>()(call.memory_owner());
   who->client = user.empty() ? who->connection : std::hash<std::string_view>()(user);
+  if (const auto proxied = call.metadata(kProxiedConnectionKey)) {
+    who->connection ^= std::hash<std::string_view>()(*proxied);
+  }
 }
 
 }  // namespace
@@ -49,13 +48,8 @@ bool Request::Admit(Effect effect) const {
   Authorizer& authorizer = this->authorizer();
   const Method& method = *route().method;
   ETCDD_CHECK(effect != Effect::kWrite || IsCheckedByApply(method.permission));
-  if (effect != Effect::kLocalRead && is_cut_off()) {
-    RunAgainWith(QuorumWait::Need::kMajority);
-    return false;
-  }
-  if (effect != Effect::kLocalRead && authorizer.server()->apply_loop().blocked_by_wal()) {
-    admission.effect = Effect::kNone;
-    authorizer.Answer(*call_, Authorizer::Refusal(*call_, method, DiskStalled()));
+  if (effect != Effect::kLocalRead && !serving().follows_cluster()) {
+    RunAgainWith(QuorumWait::Need::kCluster);
     return false;
   }
   if (authorizer.AwaitsAudit(*call_, body(), /*is_refused=*/false)) {
@@ -108,12 +102,16 @@ void Request::RunAgain() const {
 
 void Request::RunAgainWith(QuorumWait::Need need) const {
   call_->admission().effect = Effect::kNone;
-  authorizer().quorum_wait().Await(need, [request = *this](absl::Status status) {
+  authorizer().quorum_wait().Await(*call_, need, [request = *this](absl::Status status) {
     if (status.ok()) return request.RunAgain();
     Call& call = *request.call_;
     request.authorizer().Answer(
         call, Authorizer::Refusal(call, *request.route().method, std::move(status)));
   });
+}
+
+bool Request::WasInterrupted(const absl::Status& read) const {
+  return Says(read, ErrorId::kTimeout) && !serving().follows_cluster() && !lacks_leader();
 }
 
 void Request::CatchUpAndRunAgain(Effect effect) const {
@@ -122,7 +120,7 @@ void Request::CatchUpAndRunAgain(Effect effect) const {
                         started = server->clock().Monotonic()](absl::Status status) {
     Call& call = *request.call_;
     call.admission().has_caught_up = status.ok();
-    if (status.ok()) return request.RunAgain();
+    if (status.ok() || request.WasInterrupted(status)) return request.RunAgain();
     // SRV-023: as if its proposal had waited.
     if (!IsRead(effect) && !server->stopped() && absl::IsUnavailable(status)) {
       status = server->leadership().TimeoutStatus(started);
@@ -158,6 +156,12 @@ void Request::ChargeKeysOf(int64_t lease) const {
 bool Request::Review(absl::Status* status) const {
   Admission& admission = call_->admission();
   Authorizer& authorizer = this->authorizer();
+  if (base::IsRetryElsewhere(*status)) *status = authorizer.quorum_wait().SendAway();
+  if (admission.effect == Effect::kRead && WasInterrupted(*status)) {
+    call_->OnCancel(nullptr);
+    RunAgain();
+    return false;
+  }
   const bool has_changed = admission.auth_changes != authorizer.auth().changes();
   const bool is_old = Says(*status, ErrorId::kAuthOldRevision);
   // A token that keeps its own revision stays old.
@@ -205,6 +209,13 @@ class Request::Wait final : public OpenRequest {
     Stop();
     // Not the last word: this member may be about to learn the token.
     request_.Finish(Authorizer::Refusal(call, method, std::move(may)));
+  }
+
+  void OnOutage() override {
+    const QuorumWait& wait = request_.authorizer().quorum_wait();
+    if (stop_ == nullptr || !wait.MustMove(*request_.call_, *request_.route().method)) return;
+    Stop();
+    request_.Finish(base::ApiError(ErrorId::kTimeout));  // it has written its key
   }
 
  private:

@@ -65,8 +65,8 @@ class Request {
   }
   const server::EtcdServerOptions& options() const { return authorizer().server()->options(); }
   bool is_on_refusing_learner() const { return authorizer().server()->refuses_as_learner(); }
-  // From a majority. Only a kLocalRead is admitted then.
-  bool is_cut_off() const { return authorizer().server()->leadership().IsCutOff(); }
+  // Only a kLocalRead is admitted then.
+  bool lacks_leader() const { return serving().obstacle() == server::Obstacle::kNoLeader; }
   // Runs the handler once the member has what is needed, or refuses the request.
   void RunAgainWith(QuorumWait::Need need) const;
 
@@ -121,7 +121,10 @@ class Request {
 
   const Route& route() const { return *call_->admission().route; }
   Authorizer& authorizer() const { return *route().authorizer; }
+  const server::Serving& serving() const { return authorizer().server()->serving(); }
   void RunAgain() const;
+  // Whether a linearizable read has failed because this member has stopped applying entries.
+  bool WasInterrupted(const absl::Status& read) const;
   void CatchUpAndRunAgain(Effect effect) const;
   // False: the request runs again. Else `*status` is its answer.
   bool Review(absl::Status* status) const;

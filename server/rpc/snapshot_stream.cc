@@ -1,5 +1,6 @@
 #include "server/rpc/snapshot_stream.h"
 
+#include <algorithm>
 #include <atomic>
 #include <deque>
 #include <optional>
@@ -12,6 +13,7 @@
 #include "server/base/log.h"
 #include "server/base/metrics.h"
 #include "server/base/status_macros.h"
+#include "server/member/admission/disk_guard.h"
 #include "server/member/admission/read_admission.h"
 
 namespace etcdd::rpc {
@@ -96,6 +98,8 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     if (done_ || !status.ok()) return Finish(status);
     began_at_ = clock_->Monotonic();
     version_ = server_->storage_version();
+    backend_ = server_->store().backend().get();
+    compacted_ = server_->store().finished_compact_revision();
     source_ = std::make_unique<BackupStream>(server_->store().backend());
     ReadOn();
   }
@@ -109,16 +113,36 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
 
   void EndIfStalled() {
     stalled_seconds_ = waiting_.empty() ? 0 : stalled_seconds_ + 1;
-    if (stalled_seconds_ <= kBackupStallSecondsMax || admission_.backups().waiting() == 0) {
-      WatchClient();
+    if (stalled_seconds_ > kBackupStallSecondsMax && admission_.backups().waiting() > 0) {
+      EndStalled(kBackupStallSecondsMax,
+                 absl::StrCat("other backups waited; this member has memory for ",
+                              admission_.backups_bytes_max() / server::kBackupBytes, " at a time"));
+    } else if (stalled_seconds_ > kBackupPinSecondsMax &&
+               GarbageBytes() > server_->disk_guard().pinned_bytes_max()) {
+      EndStalled(kBackupPinSecondsMax, "it kept the database from removing its garbage");
     } else {
-      Finish(absl::ResourceExhaustedError(absl::StrCat(
-          "etcdserver: the backup was ended: its client took nothing for ", kBackupStallSecondsMax,
-          " seconds while other backups waited; this member has memory for ",
-          admission_.backups_bytes_max() / server::kBackupBytes, " at a time")));
+      WatchClient();
     }
     // At once, so that one who waits ends one backup only. The limit may have grown, too.
     admission_.LetIn();
+  }
+
+  // All garbage of the database, or 0 if this backup pins none of it.
+  uint64_t GarbageBytes() const {
+    const mvcc::Store& store = server_->store();
+    const uint64_t bytes = backend_->SizeBytes();
+    if (backend_ != store.backend().get()) return bytes;  // a snapshot has replaced it
+    if (store.compact_revision() <= compacted_) return 0;
+    return bytes - std::min(bytes, backend_->SizeInUseBytes());
+  }
+
+  void EndStalled(int seconds, const std::string& harm) {
+    const absl::Status status = absl::ResourceExhaustedError(
+        absl::StrCat("etcdserver: the backup was ended: its client took nothing for ", seconds,
+                     " seconds while ", harm));
+    ETCDD_LOG(kWarn, "ended a database snapshot that its client does not read",
+              {base::LogField(status), {"remote", stream_->context().peer()}});
+    Finish(status);
   }
 
   // The source moves to the reader's thread and back, so only one of the two ever has it.
@@ -215,6 +239,8 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   std::atomic<bool> done_ = false;  // set on the strand; the reader looks, to spare itself work
   absl::Duration began_at_;
   std::string version_;
+  const mvcc::Backend* backend_ = nullptr;  // the source keeps it alive
+  int64_t compacted_ = 0;                   // the source has no history before this revision
   std::unique_ptr<BackupStream> source_;  // null while the reader has it
   std::deque<base::Bytes> waiting_;
   bool last_read_ = false;  // everything is in waiting_ or sent

@@ -11,6 +11,8 @@ namespace etcdd::rpc {
 
 // While others wait, a backup ends after so many seconds in which its client has taken nothing.
 inline constexpr int kBackupStallSecondsMax = 10;
+// The same while it pins garbage, and the database has more of that than the disk budget grants.
+inline constexpr int kBackupPinSecondsMax = 30;
 
 struct SnapshotParts {
   server::LocalMember* server = nullptr;

@@ -11,6 +11,7 @@ etcdd_library(
     peer_questions.cc
   HEADERS
     applied_revision.h
+    archived_history.h
     bootstrap.h
     cluster_release.h
     damage.h

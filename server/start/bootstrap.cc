@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/backend.h"
 #include "proto/wal_metadata.pb.h"
 #include "raft/conf_change.h"
 #include "server/base/check.h"

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "server/base/file_system.h"
 #include "server/consensus/limits.h"
 #include "server/consensus/log_storage.h"

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/config/config.h"
 #include "server/config/data_dir.h"
 #include "server/config/version.h"
 #include "server/membership/cluster_version.h"
@@ -133,7 +134,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
 
   const bool may_be_older = version.has_value() ? *version < membership::kOwnLevel : damaged;
   std::optional<membership::Release> running;
-  if (restarted && !config.force_new_cluster && may_be_older && !cluster.migration_finished()) {
+  if (restarted && may_be_older && !cluster.migration_finished()) {
     const std::vector<membership::Member> others = OthersOf(cluster, config);
     // A cluster of etcdd has version 3.0 until all its members have answered once.
     const bool must_know = !damaged && version >= membership::kEtcd34;
@@ -179,11 +180,11 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
 
 absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
     Host& host, const Config& config, const Bootstrapped& member, const mvcc::View& storage,
-    const std::optional<membership::Release>& taken_over) {
+    const std::optional<membership::Release>& taken_over, bool is_forced) {
   base::FileSystem& fs = host.fs();
   const DataDir dir(config.data_dir, config.wal_dir);
   // Not before the bootstrap, which takes the others out of the log.
-  if (member.restarted && config.force_new_cluster) ETCDD_RETURN_IF_ERROR(LeaveEtcd34(fs, dir));
+  if (member.restarted && is_forced) ETCDD_RETURN_IF_ERROR(LeaveEtcd34(fs, dir));
   if (taken_over.has_value()) {
     ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*taken_over)));
   }
@@ -191,12 +192,13 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   ETCDD_RETURN_IF_ERROR(cluster.Restore(storage));
   const PeerScope peers = InCluster(member.cluster_id, host);
   // The peers of a member that `auto` has restored are empty, and wait for this one.
-  const bool has_peers = member.restarted && !(config.IsAuto() && fs.Exists(RestoredMarkPath(dir)));
+  const bool has_peers =
+      member.restarted && !is_forced && !(config.IsAuto() && fs.Exists(RestoredMarkPath(dir)));
   ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, has_peers, peers,
                                                        [&host] { return WaitForRelease(host); }));
   // A note in the log would come behind all that etcd has written while this member was away.
-  const bool may_meet_etcd = !release.has_value() && !cluster.met_etcd() &&
-                             cluster.feature_level() == 0 && !config.force_new_cluster;
+  const bool may_meet_etcd =
+      !release.has_value() && !cluster.met_etcd() && cluster.feature_level() == 0 && !is_forced;
   if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), config.timeouts(), peers)) {
     release = membership::NewestRelease(membership::kOwnLevel);
     ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*release)));

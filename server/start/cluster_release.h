@@ -9,13 +9,14 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "server/base/file_system.h"
-#include "server/config/config.h"
 #include "server/membership/cluster.h"
 #include "server/membership/etcd_release.h"
 #include "server/start/host.h"
 #include "server/start/join.h"
 
 namespace etcdd::server {
+
+struct Config;
 
 // Lets some time pass, and tells Activity::kWaitsForRelease meanwhile. When a majority tells that,
 // the cluster was stopped as a whole and goes on by etcdd's own rules. False: the process is to
@@ -43,9 +44,10 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
     WaitForOthers wait);
 
 // ReleaseToFollow for a member whose log is open. `taken_over`: what ReleaseToTakeOver said at this
-// start. Requires: the data directory is locked by this process.
+// start. `is_forced`: a failover has just removed the others. Requires: the data directory is
+// locked by this process.
 absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
     Host& host, const Config& config, const Bootstrapped& member, const mvcc::View& storage,
-    const std::optional<membership::Release>& taken_over);
+    const std::optional<membership::Release>& taken_over, bool is_forced);
 
 }  // namespace etcdd::server

@@ -17,12 +17,13 @@
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
 #include "server/base/random.h"
-#include "server/config/config.h"
 #include "server/consensus/transport.h"
 #include "server/membership/peer_client.h"
 #include "server/start/peer_questions.h"
 
 namespace etcdd::server {
+
+struct Config;
 
 // Questions to peers require Listen.
 class Host : public PeerNetwork {
@@ -40,6 +41,8 @@ class Host : public PeerNetwork {
     uint64_t device = 0;  // 0: the path does not exist
   };
 
+  enum class Port : uint8_t { kSilent, kClosed, kOpen };
+
   virtual base::FileSystem& fs() = 0;
   virtual Location Locate(const std::string& path) = 0;
   virtual const base::Clock& clock() = 0;
@@ -54,6 +57,9 @@ class Host : public PeerNetwork {
   virtual void RefuseWith(membership::Activity activity, std::string_view text) = 0;
   // The cluster of a member that has dialled these URLs since the last call; 0: none has.
   virtual uint64_t TakeCallingCluster() = 0;
+  // Tries a connection to each of `urls`, and sends nothing. The port of a paused process is open,
+  // that of a stopped one is closed, and that of a machine that is cut off is silent.
+  virtual Port ProbePort(const std::vector<std::string>& urls, absl::Duration timeout) = 0;
   // Whether two lists of URLs lead to the same places, in any order.
   virtual bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) = 0;
 

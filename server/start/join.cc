@@ -8,15 +8,18 @@
 #include "absl/strings/str_join.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/config/config.h"
 #include "server/config/version.h"
 #include "server/membership/cluster_version.h"
 #include "server/membership/etcd_release.h"
+#include "server/membership/peer_members.h"
 #include "server/membership/peer_version.h"
 
 namespace etcdd::server {
 namespace {
 
 using membership::Member;
+using membership::MembersQuestion;
 using membership::ParseVersion;
 using membership::PeerVersion;
 using membership::Release;
@@ -25,11 +28,7 @@ using membership::Version;
 // A member cannot join without the answers, and one of them takes a linearizable read.
 absl::Duration JoinTimeout(Timeouts timeouts) { return timeouts.QuestionWithRequests(1); }
 
-struct RemoteCluster {
-  uint64_t cluster_id = 0;
-  std::vector<Member> members;
-  membership::BootstrapId bootstrap_id;
-};
+using RemoteCluster = membership::PeerMembers;
 
 // A forced or restored cluster may have the id of its origin.
 bool MayShareHistory(const membership::BootstrapId& a, const membership::BootstrapId& b) {
@@ -46,12 +45,6 @@ std::vector<std::string> OtherPeerUrls(const Config& config) {
   return urls;
 }
 
-PeerRequest MembersQuestion(uint64_t cluster_id = 0) {
-  PeerRequest question{"GET", "/members", {}, {}, {}};
-  question.cluster_id = cluster_id;
-  return question;
-}
-
 absl::StatusOr<RemoteCluster> ReadMembers(const std::string& url, PeerAnswer reply) {
   if (reply.ok() && reply->status != 200) {
     reply = absl::UnavailableError(absl::StrCat(url, " answered with status ", reply->status));
@@ -61,12 +54,11 @@ absl::StatusOr<RemoteCluster> ReadMembers(const std::string& url, PeerAnswer rep
               {{"address", url + "/members"}, base::LogField(reply.status())});
     return absl::UnavailableError(reply.status().message());
   }
-  const uint64_t cluster_id = membership::MemberIdFromText(reply->cluster_id);
-  auto members = membership::MembersFromJson(reply->body);
-  if (!members.ok() || members->empty() || cluster_id == 0) {
+  RemoteCluster cluster = membership::ParsePeerMembers(reply);
+  if (cluster.members.empty() || cluster.cluster_id == 0) {
     return absl::UnavailableError(absl::StrCat(url, " names no members of its cluster yet"));
   }
-  return RemoteCluster{cluster_id, *std::move(members), reply->sender.bootstrap};
+  return cluster;
 }
 
 // A peer answers this only after a linearizable read. So one that answers does not lag.

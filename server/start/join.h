@@ -16,12 +16,14 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "server/config/config.h"
+#include "server/config/timeouts.h"
 #include "server/membership/peer_client.h"
 #include "server/start/bootstrap.h"
 #include "server/start/peer_questions.h"
 
 namespace etcdd::server {
+
+struct Config;
 
 // Whether two lists of URLs lead to the same places, once their names are resolved. In any order.
 using SameUrls =

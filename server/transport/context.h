@@ -77,6 +77,8 @@ class PeerHost {
   virtual void OnInactive(const absl::Status& why) = 0;
   // The peer has ended a stream and refuses a new connection.
   virtual void OnGone() = 0;
+  // The peer's stream of messages has ended after missing its heartbeats.
+  virtual void OnSilent() {}
   // Raft is to be told that messages to this peer were lost.
   virtual void OnLost() = 0;
   // A message from the peer. False: the peer has been stopped meanwhile.

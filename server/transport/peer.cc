@@ -168,6 +168,10 @@ void Peer::OnGone() {
   }));
 }
 
+// In a partition the peer gives up its end too, and its close does not arrive. Nobody repeats a
+// proposal that is written to that connection afterwards. A peer that still reads dials again.
+void Peer::OnSilent() { message_writer_.Stop(); }
+
 void Peer::OnLost() {
   if (stopped_ || std::exchange(loss_reported_, true)) return;
   context_->Post(lifetime_.Guard([this] {

@@ -63,6 +63,7 @@ class Peer final : private PeerHost {
   void OnActive() override;
   void OnInactive(const absl::Status& why) override;
   void OnGone() override;
+  void OnSilent() override;
   void OnLost() override;
   bool OnReceived(raft::Message message) override;
 

@@ -78,10 +78,13 @@ Pipeline::Pipeline(Context* context, PeerHost* host) : context_(context), host_(
 Pipeline::~Pipeline() = default;
 
 bool Pipeline::Send(raft::Message message) {
-  if (stopped_ || urgent_.size() + bulk_.size() >= kPipelineQueueMax) return false;
   const bool bulk =
       message.type == raft::MessageType::kApp || message.type == raft::MessageType::kProp;
-  (bulk ? bulk_ : urgent_).push_back(std::move(message));
+  // Each queue has its own limit. After a pause or a partition, the answers to old heartbeats fill
+  // one, and nobody repeats a proposal that is dropped.
+  std::deque<raft::Message>& queue = bulk ? bulk_ : urgent_;
+  if (stopped_ || queue.size() >= kPipelineQueueMax) return false;
+  queue.push_back(std::move(message));
   Pump();
   return true;
 }

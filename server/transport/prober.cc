@@ -1,10 +1,10 @@
 #include "server/transport/prober.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 #include "server/transport/limits.h"
 
@@ -23,7 +23,7 @@ std::string ProbeBody(absl::Time now) {
 }
 
 std::optional<absl::Time> ParseProbeBody(std::string_view body) {
-  nlohmann::json json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
+  nlohmann::json json = base::ParseJson(body);
   absl::Time time;
   if (!json.is_object() || json["OK"] != true || !json["Now"].is_string() ||
       !absl::ParseTime(absl::RFC3339_full, json["Now"].get<std::string>(), &time, nullptr)) {

@@ -46,7 +46,7 @@ void StreamReader::OnVerified(const net::Http1Headers& headers) {
     return Retry(absl::FailedPreconditionError("stream type is not supported by the remote peer"));
   }
   decoder_ = NewStreamDecoder(kind_, context_->self.id, host_->id());
-  established_at_ = context_->loop->now();
+  heard_at_ = established_at_ = context_->loop->now();
   ETCDD_LOG(kInfo, "established TCP streaming connection with remote peer",
             {{"stream-reader-type", StreamTypeName(kind_)},
              {"local-member-id", base::LogId(context_->self.id)},
@@ -64,6 +64,7 @@ void StreamReader::OnBody(std::string_view piece) {
       return Retry(absl::UnavailableError("the peer must be verified again"));
     }
   }
+  heard_at_ = context_->loop->now();
   host_->OnActive();  // another connection may have failed since this one was established
   host_->metrics().received_bytes->Add(piece.size());
   const absl::Status status = decoder_->Feed(piece, [this](raft::Message message) {
@@ -112,6 +113,8 @@ void StreamReader::Retry(const absl::Status& why) {
                {"remote-peer-id", base::LogId(host_->id())},
                base::LogField(why)});
     just_lost_ = true;
+    const bool was_silent = context_->loop->now() - heard_at_ > 2 * kLinkHeartbeatInterval;
+    if (was_silent && kind_ == StreamKind::kMessage) host_->OnSilent();
     // Streams that break as soon as they stand must not keep the loop busy.
     const bool stood = context_->loop->now() - established_at_ >= kRedialWaitMin;
     redial_wait_ = stood ? absl::ZeroDuration() : kRedialWaitMin;

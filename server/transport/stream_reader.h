@@ -43,6 +43,7 @@ class StreamReader final : private PeerCaller {
   std::unique_ptr<StreamDecoder> decoder_;  // set: the stream stands
   absl::Duration redial_wait_;
   absl::Duration established_at_;
+  absl::Duration heard_at_;
   bool just_lost_ = false;  // a stream stood, and no dial has told since whether the member runs
   bool stopped_ = true;
   net::Timer redial_timer_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mvcc/backend/backend.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/metrics/server_metrics.h"

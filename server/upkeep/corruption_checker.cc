@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <map>
-#include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/json.h"
 #include "server/base/log.h"
 #include "server/membership/peer_hash.h"
 
@@ -18,7 +18,7 @@ constexpr int kSlowerHashFactor = 4;
 
 // The answer to GET /members/hashkv; nullopt when it has no hash for the revision.
 std::optional<mvcc::HashKvResult> ParseAnswer(const PeerReply& reply) {
-  const auto object = nlohmann::json::parse(reply.body, nullptr, /*allow_exceptions=*/false);
+  const auto object = base::ParseJson(reply.body);
   if (reply.status != 200 || !object.is_object()) return std::nullopt;
   const auto number = [](const nlohmann::json& in, const char* key) {
     const auto found = in.find(key);
@@ -34,7 +34,7 @@ std::optional<mvcc::HashKvResult> ParseAnswer(const PeerReply& reply) {
 }
 
 bool IsAnswerOfStandby(const PeerReply& reply) {
-  return nlohmann::json::parse(reply.body, nullptr, /*allow_exceptions=*/false)
+  return base::ParseJson(reply.body)
       .contains(membership::kHashStandbyKey);
 }
 

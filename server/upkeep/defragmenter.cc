@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "mvcc/backend/backend.h"
+
 namespace etcdd::server {
 
 void Defragmenter::Run(std::function<bool()> has_gone, Done done) {

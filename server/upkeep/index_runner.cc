@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "mvcc/backend/backend.h"
+#include "server/base/disk/disk_budget.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/upkeep/paced_step.h"
@@ -66,8 +68,8 @@ void IndexRunner::Check() {
   if (parts_.backend->HasRoom()) {
     // A flush that fills the disk stops the member. Without an index, only the next start is
     // slower.
-    const bool fits = !parts_.database_free_bytes ||
-                      parts_.database_free_bytes() / 2 > parts_.store->stats().key_bytes;
+    const uint64_t free = parts_.database_free_bytes ? parts_.database_free_bytes() : UINT64_MAX;
+    const bool fits = base::DivideDisk(free).copy_bytes > parts_.store->stats().key_bytes;
     if (const absl::Status trimmed = Trim(fits); !trimmed.ok()) {
       // The caller still uses this runner, which `on_fatal` destroys.
       return parts_.strand->Post(lifetime_.Guard([this, trimmed] { parts_.on_fatal(trimmed); }));

@@ -8,7 +8,6 @@ etcdd_library(
   SOURCES canned_server.cc
   HEADERS canned_server.h
   DEPENDS etcdd_base etcdd_http2 Threads::Threads)
-etcdd_binary(NAME bench-canned-server SOURCES canned_server_main.cc DEPENDS bench_canned_server)
 
 etcdd_test(
   NAME bench_test
@@ -41,19 +40,9 @@ etcdd_binary(NAME mvcc_bench SOURCES mvcc_bench.cc
              DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_rocks_backend etcdd_test_support
                      benchmark::benchmark)
 
-# The watch hub by itself, see watch_bench.cc.
-etcdd_binary(NAME watch_bench SOURCES watch_bench.cc
-             DEPENDS etcdd_mem_backend etcdd_watch etcdd_backend etcdd_test_support
-                     benchmark::benchmark
-                     absl::strings)
-
 # The write-ahead log by itself, see wal_bench.cc.
 etcdd_binary(NAME wal_bench SOURCES wal_bench.cc
              DEPENDS etcdd_wal etcdd_test_support benchmark::benchmark)
-
-# The consensus library by itself, see raft_bench.cc.
-etcdd_binary(NAME raft_bench SOURCES raft_bench.cc
-             DEPENDS etcdd_raft_support etcdd_raft etcdd_base benchmark::benchmark)
 
 # The image of a backend on its way to another member, see image_bench.cc.
 etcdd_binary(NAME image_bench SOURCES image_bench.cc

@@ -42,7 +42,7 @@ void AppendBigEndian32(uint32_t value, std::string* out) {
 
 }  // namespace
 
-CannedServer::CannedServer(Answer answer, uint16_t port) : answer_(std::move(answer)) {
+CannedServer::CannedServer(Answer answer) : answer_(std::move(answer)) {
   if (!answer_.message.empty()) {
     framed_message_.resize(net::kMessagePrefixBytes);
     net::WriteMessagePrefix(answer_.message.size(), framed_message_.data());
@@ -52,7 +52,6 @@ CannedServer::CannedServer(Answer answer, uint16_t port) : answer_(std::move(ans
   listener_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in address{};
   address.sin_family = AF_INET;
-  address.sin_port = htons(port);
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   socklen_t size = sizeof address;
   ETCDD_CHECK(bind(listener_, reinterpret_cast<sockaddr*>(&address), size) == 0);

@@ -1,7 +1,7 @@
 #pragma once
 
 // A server that gives every call the same answer at once, in a thread of its own: for tests of the
-// generator, and to see how fast the generator itself can go. It reads frames, not headers.
+// generator. It reads frames, not headers.
 
 #include <cstdint>
 #include <map>
@@ -24,8 +24,8 @@ class CannedServer {
     bool twice = false;         // the message comes two times
   };
 
-  // Listens on a port of 127.0.0.1 chosen by the system (`port` 0) and starts.
-  explicit CannedServer(Answer answer, uint16_t port = 0);
+  // Listens on a port of 127.0.0.1 chosen by the system and starts.
+  explicit CannedServer(Answer answer);
   // Stops, closing all connections.
   ~CannedServer();
 

@@ -63,6 +63,7 @@ class Row(NamedTuple):
     round_trip_ms: int = 0
     disk_mib_per_second: int = 0
     disk_delay_ms: int = 0
+    disk_jitter_ms: int = 0
 
 
 _ROWS = {
@@ -87,6 +88,8 @@ _ROWS = {
     "limited-disk": Row(disk_mib_per_second=50),
     "alone-limited-disk": Row(quiet_at=(), disk_mib_per_second=50),
     "slow-disk": Row(disk_mib_per_second=1000, disk_delay_ms=2),
+    "jittering-disk": Row(disk_mib_per_second=1000, disk_jitter_ms=20),
+    "bad-disk": Row(disk_mib_per_second=1000, disk_jitter_ms=300),
 }
 
 
@@ -147,7 +150,8 @@ def _start(stack: contextlib.ExitStack, server: tls_cluster.Server, row: Row,
         secure = stack.enter_context(tls_cluster.TlsCluster(server, folder))
         return [secure.leader().endpoint], secure.client
     if row.disk_mib_per_second:
-        disks = stack.enter_context(limited_cluster.started(server, 3, folder, row.disk_delay_ms))
+        disks = stack.enter_context(
+            limited_cluster.started(server, 3, folder, row.disk_delay_ms, row.disk_jitter_ms))
         for disk in disks.values():
             disk.limit(row.disk_mib_per_second)
         members = list(disks)

@@ -231,7 +231,14 @@ def _metrics(cluster, flags):
 def _run(server, nodes, options):
     result = {"server": server.name, "flags": server.flags, "nodes": nodes,
               "kill_at_s": options.seconds / 2, "failover_s": options.failover_seconds}
-    with tls_cluster.TlsCluster(server, options.dir) as cluster:
+    with contextlib.ExitStack() as stack:
+        disks = []
+        if options.jitter_ms:
+            import limited_cluster  # only this option needs pyfuse3
+            disks = limited_cluster.new_disks(stack, 3, options.dir, 0, options.jitter_ms)
+            result["jitter_ms"] = options.jitter_ms
+        cluster = stack.enter_context(
+            tls_cluster.TlsCluster(server, options.dir, [disk.path for disk in disks]))
         try:
             result.update(_drive(cluster, nodes, options))
         except TimeoutError as error:
@@ -329,7 +336,10 @@ def _parse_options():
                         help="end a run once its p99 is sure to miss the limit; --find does so")
     parser.add_argument("--slow-ms", type=int, default=500,
                         help="a longer write outside of the failover is reported [%(default)s]")
+    tls_cluster.add_jitter_option(parser)
     options = parser.parse_args()
+    if options.jitter_ms and os.geteuid() != 0:
+        parser.error("--jitter-ms needs root: it creates loop devices")
     options.end_when_lost |= options.find
     if not 0 <= options.slow_ms <= 86_400_000:
         parser.error("--slow-ms must be from 0 to a day")

@@ -32,14 +32,16 @@ class Disk:
     """A new ext4 at `path`, which `stack` removes. Its limit holds for commands after `prefix`.
     With cgroup v1, the journal and the kernel's own writeback are counted but not limited."""
 
-    def __init__(self, stack: contextlib.ExitStack, path: pathlib.Path, delay_ms: float) -> None:
+    def __init__(self, stack: contextlib.ExitStack, path: pathlib.Path, delay_ms: float,
+                 jitter_ms: float = 0) -> None:
         self.path = path
         path.mkdir()
         image = path.with_suffix(".image")
         _output("truncate", "--size", _DISK_BYTES, image)
         _output("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
-        if delay_ms:
-            device = stack.enter_context(slow_device.attached(image, slow_device.Speed(delay_ms)))
+        if delay_ms or jitter_ms:
+            speed = slow_device.Speed(delay_ms, jitter_ms=jitter_ms)
+            device = stack.enter_context(slow_device.attached(image, speed))
         else:
             device = _output("losetup", "--find", "--show", "--direct-io=on", image)
             stack.callback(_output, "losetup", "--detach", device)
@@ -81,14 +83,22 @@ def delay_peers(stack: contextlib.ExitStack, members: list, one_way_seconds: flo
     stack.callback(relay.kill)
 
 
-@contextlib.contextmanager
-def started(server: tls_cluster.Server, size: int, folder: str, delay_ms: float) -> Iterator[dict]:
-    """Yields the running members, each with its Disk. The disks have no limit yet."""
+def new_disks(stack: contextlib.ExitStack, count: int, folder: str, delay_ms: float,
+              jitter_ms: float) -> list[Disk]:
+    """All are in one new folder, which `stack` removes."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # or the mounts would stay
+    top = pathlib.Path(stack.enter_context(
+        tempfile.TemporaryDirectory(prefix="etcdd-bench-", dir=os.path.abspath(folder))))
+    return [Disk(stack, top / f"disk{i}", delay_ms, jitter_ms) for i in range(count)]
+
+
+@contextlib.contextmanager
+def started(server: tls_cluster.Server, size: int, folder: str, delay_ms: float,
+            jitter_ms: float) -> Iterator[dict]:
+    """Yields the running members, each with its Disk. The disks have no limit yet."""
     with contextlib.ExitStack() as stack:
-        top = pathlib.Path(stack.enter_context(
-            tempfile.TemporaryDirectory(prefix="etcdd-bench-", dir=os.path.abspath(folder))))
-        disks = [Disk(stack, top / f"disk{i}", delay_ms) for i in range(size)]
+        disks = new_disks(stack, size, folder, delay_ms, jitter_ms)
+        top = disks[0].path.parent
         places = [{"program": server.program, "scratch_in": top, "prefix": disk.prefix,
                    "data_dir": f"{disk.path}/data"} for disk in disks]
         cluster = stack.enter_context(

@@ -277,7 +277,7 @@ def _run(name: str, server: tls_cluster.Server, options: argparse.Namespace) -> 
     if row.quota_percent and _has_flag(server, b"--auto-disarm-nospace"):
         server = server._replace(flags=[f"--quota-backend-bytes={quota_bytes}", *server.flags])
     with limited_cluster.started(server, max(options.members, row.members), options.dir,
-                                 options.delay_ms) as disks:
+                                 options.delay_ms, options.jitter_ms) as disks:
         figures = (_measure_fill(row, quota_bytes, disks) if row.quota_percent
                    else _measure(name, row, disks))
     print("round:", _line(name, server, figures), file=sys.stderr)
@@ -294,6 +294,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3, help="[%(default)s]")
     parser.add_argument("--delay-ms", type=float, default=0,
                         help="each disk answers a write so much later; needs FUSE [%(default)s]")
+    tls_cluster.add_jitter_option(parser)
     parser.add_argument("--quota-mib", type=int, default=128, help="of the fill rows [%(default)s]")
     options = parser.parse_args()
     if not 0 <= options.delay_ms <= 1000:

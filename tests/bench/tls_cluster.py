@@ -14,7 +14,7 @@ import sys
 import tempfile
 import time
 import urllib.request
-from typing import Callable, Collection, NamedTuple
+from typing import Callable, Collection, NamedTuple, Sequence
 
 import grpc
 
@@ -98,6 +98,17 @@ def new_parser(description: str) -> argparse.ArgumentParser:
     return parser
 
 
+def add_jitter_option(parser: argparse.ArgumentParser) -> None:
+    def milliseconds(text: str) -> float:
+        if not 0 <= float(text) <= 1000:
+            raise argparse.ArgumentTypeError(f"{text} is not from 0 to 1000")
+        return float(text)
+
+    parser.add_argument("--jitter-ms", type=milliseconds, default=0,
+                        help="each flush of a member's disk takes a random time, up to this; "
+                             "needs root and FUSE [%(default)s]")
+
+
 class Usage(NamedTuple):
     """What a process has used since its start."""
     cpu_s: float
@@ -136,9 +147,10 @@ class _Client(api.Client):
 
 
 class TlsCluster:
-    """Runs inside a `with`; its data is removed afterwards."""
+    """Runs inside a `with`; its data is removed afterwards. `disks` has a folder for each member's
+    data, which the caller removes."""
 
-    def __init__(self, server: Server, folder: str) -> None:
+    def __init__(self, server: Server, folder: str, disks: Sequence[pathlib.Path] = ()) -> None:
         self.name = server.name
         self._scratch = tempfile.TemporaryDirectory(prefix="etcdd-bench-",
                                                     dir=os.path.abspath(folder))
@@ -150,7 +162,8 @@ class TlsCluster:
             flags += [side + "cert-file", certificate, side + "key-file", key,
                       side + "trusted-ca-file", authority.ca, side + "client-cert-auth"]
         place = {"program": server.program, "scratch_in": self._scratch.name}
-        self._cluster = member.Cluster(3, *flags, places=[place] * 3, scheme="https")
+        places = [{**place, "data_dir": f"{disk}/data"} for disk in disks] or [place] * 3
+        self._cluster = member.Cluster(3, *flags, places=places, scheme="https")
         self.members = self._cluster.members
         for m in self.members:
             m.args += [fill(flag, shared=self._scratch.name, own=m.scratch)

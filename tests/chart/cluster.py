@@ -5,15 +5,12 @@ import os
 import socket
 import struct
 import subprocess
-import sys
 
 import helm
+import kube
 import kubelet
 import member
 import pods
-
-sys.path.append(str(helm.HERE.parent / "ecosystem"))
-import kube  # noqa: E402
 
 CONTROLLERS = "statefulset,job,endpointslice,garbagecollector,serviceaccount,pvc-protection"
 # As kubeadm's, without an upstream server.

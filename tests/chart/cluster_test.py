@@ -175,7 +175,7 @@ class FaultsTest(ReleaseTest):
 
     def lose_everything_and_restore(self):
         with self.step("lose everything and restore"):
-            safe = self.writer.acknowledged[-1][1]
+            safe = self.writer.acknowledged()[-1].revision
             pods.until("the archive has the writes", lambda: self.archived_revision() >= safe)
             self.delete_pods(self.pods, lose_volumes=True)
             self.writer.stop()
@@ -189,13 +189,13 @@ class FaultsTest(ReleaseTest):
             self.delete_pods(self.pods)
             self.await_rollout()
             self.upgrade(setting("backup.restoreIfEmpty", False))
-            stored, before = clients.stored(self.pods[0], self.find), self.writer.acknowledged
-            kept = list(itertools.takewhile(stored.__contains__, before))
-            self.assertGreaterEqual(kept[-1][1], safe)
-            self.assertEqual(stored.intersection(before), set(kept))
-            clients.ask(self.pods[0], self.find, lambda client: client.delete(b"w", range_end=b"x"))
+            before = self.writer.acknowledged()
+            lost = clients.ask(self.pods[0], self.find, self.writer.lost)
+            kept = [write for write in before if write not in lost]
+            self.assertGreaterEqual(kept[-1].revision, safe)
+            self.assertEqual(kept + lost, before, "only the last writes may be lost")
             self.start_writer()
-        self.assertGreater(self.writer.acknowledged[0][1], before[-1][1])
+        self.assertGreater(self.writer.acknowledged()[0].revision, before[-1].revision)
 
     def test_growing_after_a_restore(self):
         self.call("POST", "PersistentVolumeClaim", body={"metadata": {"name": "archive"}, "spec": {
@@ -245,7 +245,7 @@ class UncachedTest(ReleaseTest):
             self.lose_volume(ordinal)
         self.roll("upgrade", {"logLevel": "warn"})
         larger, before = setting("persistence.size", "20.5Gi"), self.member_ids()
-        with self.step("larger volumes", stays_available=True):
+        with self.step("larger volumes", stays_available=True, stops_pods=False):
             with self.assertRaisesRegex(helm.Refused, "--cascade=orphan"):
                 self.upgrade(larger, ONE)
             self.call("DELETE", "StatefulSet", "etcd", {"propagationPolicy": "Orphan"})
@@ -262,7 +262,7 @@ class UncachedTest(ReleaseTest):
         self.install(ONE)
         self.delete_pods(self.pods, lose_volumes=True)
         self.await_rollout()
-        self.assertRaisesRegex(AssertionError, "has lost writes", self.writer.check, self.pods)
+        self.assertRaisesRegex(AssertionError, "has lost writes", self.check)
 
 
 class TakeoverTest(ReleaseTest):

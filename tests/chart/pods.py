@@ -23,12 +23,13 @@ import member
 _KNOWN = {"name", "image", "imagePullPolicy", "workingDir", "command", "args", "env", "envFrom",
           "securityContext", "resources", "ports", "volumeMounts", "startupProbe", "livenessProbe",
           "readinessProbe", "terminationMessagePath", "terminationMessagePolicy"}
+PATIENCE_SECONDS = 5 * member.PATIENCE_SECONDS
 _TICK_SECONDS = 0.1
 _BACK_OFF_SECONDS = 10
 _NOT_CREATED = 125  # the exit code of `docker run`, for example without the image
 
 
-def until(what, condition, seconds=5 * member.PATIENCE_SECONDS):
+def until(what, condition, seconds=PATIENCE_SECONDS):
     over = member.deadline(seconds)
     while not (value := condition()):
         assert not over(), f"not within {seconds} s: {what}"

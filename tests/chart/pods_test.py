@@ -79,10 +79,10 @@ class PodsTest(unittest.TestCase):
         self.assertEqual([self.resize(count, 1) == 0 for count in (1, 3, 5)], [False, True, True])
 
         running = [self.start_member(f"my-etcd-{ordinal}") for ordinal in range(3)]
-        writer = clients.Writer(lambda: [pod for pod in running if pod.ready], self.find)
+        writer = clients.start_writer(lambda: [pod for pod in running if pod.ready], self.find)
         self.addCleanup(writer.stop)
         pods.until("all are ready", lambda: all(pod.ready for pod in running))
-        writer.check(running)
+        clients.check_release(writer, running, self.find)
         with clients.Client(running[0], self.find, log_in=False) as client:
             self.assertRaisesRegex(grpc.RpcError, "user name", client.get, b"w")
         peer = f"{running[0].ip}:{running[0].port('peer')}/members"
@@ -95,15 +95,15 @@ class PodsTest(unittest.TestCase):
         shutil.rmtree(self.node.volume(self.find("PersistentVolumeClaim", running[0].name)))
         running[0] = self.start_member(running[0].name)
         pods.until("the empty member is ready", lambda: running[0].ready)
-        writer.check(running)
+        clients.check_release(writer, running, self.find)
 
         standby = self.start_standby()
         pods.until("the standby is ready", lambda: standby.ready)
         for count in 3, 1:
             self.assertEqual(self.resize(count, 120), 0)
             del running[count:]
-            writer.check(running, learners=[STANDBY])
-        self.assertLessEqual(set(writer.acknowledged), clients.stored(standby, self.find))
+            clients.check_release(writer, running, self.find, learners=[STANDBY])
+        clients.check_writes(writer, standby, self.find)
 
     def test_a_release(self):
         try:

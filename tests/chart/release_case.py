@@ -26,6 +26,9 @@ import pods
 from manual import page
 
 MANUAL = page.parse(page.read("docs/helm.md"))
+# A rollout that outruns DNS stops writes for up to 30 seconds. The default is far below that, and
+# leaves time for elections on a busy machine.
+GAP_SECONDS_MAX = float(os.getenv("GAP_SECONDS_MAX", "10"))
 # Fast probes shorten a rollout, which is the harder case for cached DNS.
 _QUICK = {"startupProbe": {"periodSeconds": 1},
           "readinessProbe": {"periodSeconds": 1, "failureThreshold": 10},
@@ -120,9 +123,11 @@ class ReleaseTest(unittest.TestCase):
     # --- the members
 
     def start_writer(self):
-        self.writer = clients.Writer(lambda: self.cluster.endpoints(self.namespace, self.name),
-                                     self.find)
-        self.addCleanup(self.writer.stop)
+        self.writer = self.enterContext(clients.start_writer(
+            lambda: self.cluster.endpoints(self.namespace, self.name), self.find))
+
+    def check(self):
+        clients.check_release(self.writer, self.pods, self.find)
 
     def member_ids(self):
         return [each.ID for each in clients.members(self.pods[0], self.find)]
@@ -145,22 +150,26 @@ class ReleaseTest(unittest.TestCase):
     # --- steps
 
     @contextlib.contextmanager
-    def step(self, name, stays_available=False):
-        began, self.writer.longest_gap = time.monotonic(), 0
+    def step(self, name, stays_available=False, stops_pods=True):
+        began = time.monotonic()
         left_serving = self.cluster.left_serving[self.namespace] = []
         title = f"{self.id().removeprefix('__main__.')}: {name}"
         try:
             yield
             self.await_rollout()
-            self.writer.check(self.pods)
+            self.check()
         except Exception:
             print(f"\n{title} failed:\n{traceback.format_exc()}"
                   + self.cluster.node.logs(self.namespace), flush=True)
             raise
-        print(f"\n{title}: {time.monotonic() - began:.0f} s, {len(self.writer.acknowledged)} "
-              f"writes checked, longest gap {self.writer.longest_gap:.1f} s", end="", flush=True)
+        gap = self.writer.longest_gap(since=began)
+        print(f"\n{title}: {time.monotonic() - began:.0f} s, {self.writer.count()} "
+              f"writes checked, longest gap {gap:.1f} s", end="", flush=True)
         if stays_available:
             with self.subTest(name):
+                self.assertLess(gap, GAP_SECONDS_MAX, "writes have stopped for too long")
+                if stops_pods:
+                    self.assertTrue(left_serving, "no stop of a ready pod was seen")
                 self.assertTrue(all(count > len(self.pods) // 2 for count in left_serving),
                                 f"a pod was stopped without a quorum of others: {left_serving}")
 

@@ -189,6 +189,7 @@ const std::vector<Meaning>& Meanings() {
 
       {{"--feature-gates=SetMemberLocalAddr=true"}, {}, FIELD(features.set_member_local_addr),
        "true"},
+      {{"--feature-gates=WriteWindow=false"}, {}, FIELD(features.write_window), "false"},
       {{"--feature-gates=CompactHashCheck=true"}, {}, FIELD(features.compact_hash_check), "true"},
 
       // Connections between members.

@@ -24,8 +24,13 @@ function(etcdd_e2e_test)
   endif()
 endfunction()
 
+add_dependencies(process_tests etcdd etcdd-bench etcddutl etcdd_pages etcdd_with_failpoints
+                 faulty_disk slow_clock store_tool)
+
 # The checker that chaos_test trusts; no process.
 etcdd_e2e_test(NAME history_test TIMEOUT 60)
+# That each check of the tests' writer can fail.
+etcdd_e2e_test(NAME checked_writer_test TIMEOUT 120)
 # That a failure keeps its logs and data.
 etcdd_e2e_test(NAME evidence_test TIMEOUT 120)
 # That a report of a sanitizer fails its test.
@@ -103,11 +108,13 @@ etcdd_e2e_test(NAME ageing_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME ageing_test AS ageing_slow WITH --seeds 30 TIMEOUT 5400 LABELS slow)
 etcdd_e2e_test(NAME aged_recovery_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME cleanup_space_test TIMEOUT 600 LABELS long)
+etcdd_e2e_test(NAME stalled_readers_test TIMEOUT 300 LABELS long)
 etcdd_e2e_test(NAME database_size_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME garbage_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME garbage_test AS garbage_slow WITH --quota-mib 2048 --minutes 20 -k disk_speed
                TIMEOUT 3600 LABELS slow)
 etcdd_e2e_test(NAME power_cut_test TIMEOUT 3600 LABELS slow)
+etcdd_e2e_test(NAME failed_sync_test TIMEOUT 300 LABELS long)
 etcdd_e2e_test(NAME corruption_test TIMEOUT 120)
 etcdd_e2e_test(NAME data_dir_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME disk_faults_test TIMEOUT 600 LABELS long)
@@ -157,6 +164,7 @@ etcdd_e2e_test(NAME memory_books_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_capacity_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_fill_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME memory_owners_test TIMEOUT 400)
+etcdd_e2e_test(NAME many_lists_test TIMEOUT 300)
 etcdd_e2e_test(NAME memory_reads_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME memory_watch_test TIMEOUT 400)
@@ -254,8 +262,13 @@ etcdd_e2e_test(NAME tarball_test TIMEOUT 1200 LABELS long)
 etcdd_e2e_test(NAME tarball_build_test TIMEOUT 1200 LABELS long)
 etcdd_e2e_test(NAME libraries_test TIMEOUT 180)
 etcdd_e2e_test(NAME new_release_test TIMEOUT 600)
+etcdd_e2e_test(NAME first_run_test TIMEOUT 120)
 etcdd_e2e_test(NAME other_linux_test TIMEOUT 120)
 etcdd_e2e_test(NAME version_test TIMEOUT 120)
+
+# ../bench/faults/
+etcdd_e2e_test(NAME ${PROJECT_SOURCE_DIR}/tests/bench/faults/broken_member_test.py
+               AS broken_member_test TIMEOUT 900 LABELS long)
 
 # ../chart/
 set(chart ${PROJECT_SOURCE_DIR}/tests/chart)

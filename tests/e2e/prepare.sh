@@ -19,6 +19,8 @@ image() {
     --file "$root/docker/Dockerfile" --tag etcdd-runtime "$root"
 }
 
+# The tool comes first, because its build also gives the server.
+./build_released.sh dd0a5ec8 etcddutl
 mapfile -t commits <testdata/released_commits.txt
 for commit in "${commits[@]}"; do
   ./build_released.sh "$commit"
@@ -31,6 +33,7 @@ done
 # Fills Go's cache for the etcdctl of the tarball.
 (cd "$root/packaging/etcdctl" && "$root/tests/go.sh" build -o /dev/null go.etcd.io/etcd/etcdctl/v3)
 ./build_etcd.sh 3.6.4 etcdutl
+../bench/etcd37.sh clients
 ./build_versitygw.sh
 otlp_collector/build.sh
 ../chart/render/build.sh

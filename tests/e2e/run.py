@@ -7,6 +7,7 @@ The first argument is the name of a script in a folder below this one, or a path
 ETCDDUTL_BINARY name the programs under test; by default they are those of build/release.
 """
 
+import json
 import os
 import runpy
 import sys
@@ -14,8 +15,11 @@ import unittest
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-BUILD = HERE.parents[1] / "build" / "release"
-sys.path[0] = str(HERE / "harness")
+ROOT = HERE.parents[1]
+BUILD = ROOT / "build" / "release"
+# Tests find their modules in the same folders as an editor does.
+EDITOR_CONFIG = json.loads((ROOT / "pyrightconfig.json").read_text("utf-8"))
+sys.path[:1] = [str(ROOT / folder) for folder in EDITOR_CONFIG["extraPaths"]]
 
 import evidence  # noqa: E402
 import member  # noqa: E402

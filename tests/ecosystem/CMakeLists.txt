@@ -1,8 +1,8 @@
 # Targets of tests/ecosystem/: the programs that people run on etcd. See README.md there.
 
 # ecosystem_test(NAME <script without .py> TIMEOUT seconds [FOR <its argument>] [IN_CI])
-# IN_CI: the test has the label long, and packages-test.txt lists its packages. The others have the
-# label ecosystem, install their own, and end with code 77 where they cannot.
+# IN_CI: the test has the label long, and `make deps-test` installs its packages. The others have
+# the label ecosystem, install their own, and end with code 77 where they cannot.
 function(ecosystem_test)
   cmake_parse_arguments(ARG "IN_CI" "NAME;TIMEOUT;FOR" "" ${ARGN})
   set(name ecosystem_${ARG_NAME})

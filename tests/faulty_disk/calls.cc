@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
+#include <sys/statfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -223,9 +223,9 @@ int ftruncate(int fd, off_t size) noexcept {
     return REAL(ftruncate)(fd, size);
   });
 }
-int statvfs(const char* path, struct statvfs* found) noexcept {
+int statfs(const char* path, struct statfs* found) noexcept {
   if (disk != nullptr) disk->Pass("measure", path);
-  return REAL(statvfs)(path, found);
+  return REAL(statfs)(path, found);
 }
 int fsync(int fd) { return Sync(fd); }
 int fdatasync(int fd) { return Sync(fd); }

@@ -44,7 +44,6 @@ if(ETCDD_SANITIZE MATCHES "fuzzer")
   target_link_options(fuzzer PRIVATE -fsanitize=fuzzer)
   # Generated code is not ours to check, and takes minutes to build with sanitizers.
   target_compile_options(etcdd_proto PRIVATE -fno-sanitize=all -O0 -g0)
-  set_target_properties(etcdd_proto PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)  # they are sanitized
 else()
   add_test(NAME fuzz_corpora COMMAND fuzzer ${CMAKE_CURRENT_SOURCE_DIR}/testdata)
   set_tests_properties(fuzz_corpora PROPERTIES LABELS fast TIMEOUT 300)

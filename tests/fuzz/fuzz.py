@@ -18,7 +18,7 @@ LEARNED_CHARACTERS_MAX = 12_000
 INPUT_SECONDS_MAX = 60
 
 
-def line_of(data):
+def line_of(data: bytes) -> str:
     """An input as a line of a corpus."""
     line = ""
     for byte, run in itertools.groupby(data):
@@ -28,14 +28,14 @@ def line_of(data):
     return re.sub(" $", "%20", line)
 
 
-def input_of(line):
+def input_of(line: str) -> bytes:
     data = bytearray()
     for repeats, digits, plain in re.findall(r"%\{(\d+)\}|%(..)|(.)", line):
         data += data[-1:] * int(repeats) if repeats else bytes.fromhex(digits) + plain.encode()
     return bytes(data)
 
 
-def unpack(text, folder):
+def unpack(text: str, folder: Path) -> None:
     """A file for each input, under the name that libFuzzer would give it."""
     folder.mkdir(parents=True, exist_ok=True)
     for line in text.splitlines():
@@ -45,18 +45,18 @@ def unpack(text, folder):
 
 
 class Target:
-    def __init__(self, name, build):
+    def __init__(self, name: str, build: Path) -> None:
         self._name = name
         self._corpus = CORPORA / f"{name}.txt"
         self._inputs = build / "inputs" / name
         self._findings = build / "findings"
         self._log = self._findings / f"{name}.log"
         self._findings.mkdir(exist_ok=True)
-        self._command = [build / "tests/fuzz/fuzzer", f"--target={name}",
+        self._command = [str(build / "tests/fuzz/fuzzer"), f"--target={name}",
                          f"-artifact_prefix={self._findings}/{name}-",
                          f"-timeout={INPUT_SECONDS_MAX}"]
 
-    def run(self, seconds):
+    def run(self, seconds: int) -> bool:
         """Whether it has found nothing."""
         unpack(self._corpus.read_text(), self._inputs)
         with open(self._log, "w") as log:
@@ -76,15 +76,15 @@ class Target:
         print(report + "\n", end="", flush=True)  # in one piece, beside other threads
         return status == 0
 
-    def keep(self):
+    def keep(self) -> bool:
         """Keeps the shortest of a few inputs that together reach all edges."""
         written = self._corpus.read_text().partition(LEARNED)[0]
         unpack(self._corpus.read_text(), self._inputs)
         with tempfile.TemporaryDirectory() as folder, open(self._log, "w") as log:
             subprocess.run([*self._command, "-set_cover_merge=1", "-use_counters=0", folder,
                             self._inputs], stdout=log, stderr=log, check=True)
-            lines = {line_of(file.read_bytes()) + "\n" for file in Path(folder).iterdir()}
-        lines = sorted(lines - set(written.splitlines(keepends=True)), key=lambda x: (len(x), x))
+            found = {line_of(file.read_bytes()) + "\n" for file in Path(folder).iterdir()}
+        lines = sorted(found - set(written.splitlines(keepends=True)), key=lambda x: (len(x), x))
         totals = itertools.accumulate(len(line) for line in lines)
         kept = [line for line, total in zip(lines, totals) if total <= LEARNED_CHARACTERS_MAX]
         self._corpus.write_text(written + LEARNED + "".join(sorted(kept)))
@@ -92,7 +92,7 @@ class Target:
         return True
 
 
-def main():
+def main() -> int:
     names = sorted(corpus.stem for corpus in CORPORA.iterdir())
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("action", choices=["run", "keep"])
@@ -104,7 +104,7 @@ def main():
     if options.seconds < 1 or not set(options.targets) <= set(names):
         parser.error(f"give at least one second, and targets among these: {' '.join(names)}")
 
-    def act(name):
+    def act(name: str) -> bool:
         target = Target(name, options.build)
         return target.run(options.seconds) if options.action == "run" else target.keep()
 

@@ -26,12 +26,12 @@ class ClusterTest(guest_case.GuestTest):
         self.follow(_PAGE, "Renew the certificates", desk)
         self.assertEqual([m.do("pgrep -x etcdd") for m in machines], processes)
 
-        with guest_case.Writer(desk) as writer:
+        with desk.writing() as writer:
             for m in machines:
                 m.cut_power()
         for m in machines:
             m.power_on()
-        self.assertEqual(writer.lost(), set())
+        writer.check(desk)
         self.follow(_PAGE, "3. Use it", desk)
 
 

@@ -1,17 +1,22 @@
 """The base of the tests that follow the manual on guests."""
 
+import contextlib
 import os
 import pathlib
 import tempfile
-import threading
 import time
 import unittest
 
+import grpc
+from google.protobuf import json_format
+
+import api
 import backup_case
 import debian_packages
 import guest
 import guest_image
 import member
+from checked_writer import CheckedWriter
 from manual import machine, page, reader
 
 # Shows that the tests find the faults of 1.1.0: they install its packages in place of the new ones.
@@ -23,6 +28,12 @@ _PATIENT = "export ETCDCTL_DIAL_TIMEOUT=60s ETCDCTL_COMMAND_TIMEOUT=60s"
 
 def packages():
     return debian_packages.of_release() if ON_RELEASED else debian_packages.built()
+
+
+def _reply(name, output):
+    """The message that etcdctl has printed among its warnings."""
+    line, = (line for line in output.splitlines() if line.startswith('{"header"'))
+    return json_format.Parse(line, api.message(name)(), ignore_unknown_fields=True)
 
 
 class Desk(guest.Shell):
@@ -41,40 +52,26 @@ class Desk(guest.Shell):
         return ["bash", "-c", f"cd {self.home}; . ./.env\n"
                 f"trap 'export -p >.env$$; mv .env$$ .env' EXIT\n{command}"]
 
+    def put(self, key, value):
+        """With put and get, the desk's etcdctl is a client for a CheckedWriter."""
+        code, output = self.run(
+            f"ETCDCTL_COMMAND_TIMEOUT=15s etcdctl put -w json {key.decode()} {value.decode()}")
+        if code != 0:
+            raise grpc.RpcError(output)
+        return _reply("PutResponse", output)
 
-class Writer:
-    """Puts new keys from the desk during a `with` block."""
+    def get(self, key, range_end, limit):
+        """Waits for an answer, which has the whole range."""
+        del limit  # the key of a second page has a zero byte, which no argument can hold
+        return _reply("RangeResponse",
+                      self.insist(f"etcdctl get -w json {key.decode()} {range_end.decode()}"))
 
-    def __init__(self, desk):
-        self._desk = desk
-        self._stop = threading.Event()
-        self._thread = threading.Thread(target=self._write)
-        self.acknowledged, self.errors = [], []
-
-    def _write(self):
-        while not self._stop.wait(0.2):
-            key = f"written/{time.time_ns()}"
-            code, output = self._desk.run(f"ETCDCTL_COMMAND_TIMEOUT=15s etcdctl put {key} v")
-            if code == 0:
-                self.acknowledged.append(key)
-            else:
-                self.errors.append(output)
-
-    def __enter__(self):
-        self._thread.start()
-        over = member.deadline(guest.PATIENCE_SECONDS)
-        while len(self.acknowledged) < 10 and not over():
-            time.sleep(0.2)
-        return self
-
-    def __exit__(self, *_):
-        self._stop.set()
-        self._thread.join()
-
-    def lost(self):
-        assert self.acknowledged, self.errors
-        found = self._desk.insist("etcdctl get --prefix --keys-only written/").split()
-        return set(self.acknowledged) - set(found)
+    @contextlib.contextmanager
+    def writing(self):
+        """Puts new keys during a `with` block."""
+        with CheckedWriter.through([self], per_second=5) as writer:
+            writer.wait_for(10, seconds=guest.PATIENCE_SECONDS)
+            yield writer
 
 
 class GuestTest(unittest.TestCase):

@@ -31,7 +31,7 @@ class ServiceTest(guest_case.GuestTest):
                 for _ in range(200):
                     client.put(os.urandom(8), bytes(100_000))
         process = m.do("pgrep -x etcdd")
-        with guest_case.Writer(self.desk) as writer:
+        with self.desk.writing() as writer:
             if guest_case.ON_RELEASED:  # the steps of its manual
                 m.do("systemctl set-property etcdd MemoryHigh=256M")
                 while self.metric("etcdd_memory_process_bytes") > 256 * MIB:
@@ -43,7 +43,8 @@ class ServiceTest(guest_case.GuestTest):
         # The kernel counts each time that it has stalled or killed the member.
         events = m.do("cat /sys/fs/cgroup/system.slice/etcdd.service/memory.events").splitlines()
         self.assertLessEqual({"high 0", "oom 0"}, set(events))
-        self.assertEqual((writer.errors, writer.lost()), ([], set()))
+        writer.check_no_failure()
+        writer.check(self.desk)
         self.assertEqual(self.metric("etcdd_memory_limit_bytes"), 256 * MIB)
         m.do("systemctl set-property etcdd MemoryMax=1G")
         m.insist(f"journalctl -u etcdd | grep 'may use' | tail -n 1 | grep :{1024 * MIB},")

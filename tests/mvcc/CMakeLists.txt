@@ -7,8 +7,14 @@ etcdd_test(NAME backend_test
   SOURCES backend_test.cc
   DEPENDS etcdd_mem_backend etcdd_backend etcdd_rocks_backend absl::strings)
 etcdd_test(NAME rocks_backend_test
-  SOURCES rocks_backend_test.cc rocks_options_test.cc cleanup_plan_test.cc rocks_mutex_files_test.cc
-  DEPENDS etcdd_backend etcdd_rocks_backend absl::strings RocksDB::rocksdb-shared)
+  SOURCES rocks_backend_test.cc rocks_options_test.cc cleanup_plan_test.cc loaded_size_test.cc
+  DEPENDS etcdd_backend etcdd_rocks_backend etcdd_test_support absl::strings
+          RocksDB::rocksdb-shared)
+if(ETCDD_MUTEX_SAFE_FILES)
+  target_sources(rocks_backend_test PRIVATE rocks_mutex_files_test.cc)
+else()
+  target_sources(etcdd_mutex_files PRIVATE rocks_mutex_files_test.cc)
+endif()
 # The test counts the bytes that reach base::Crc32c.
 target_link_options(rocks_backend_test PRIVATE
   LINKER:--wrap=_ZN5etcdd4base6Crc32cEjSt17basic_string_viewIcSt11char_traitsIcEE)

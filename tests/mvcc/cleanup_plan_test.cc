@@ -109,6 +109,29 @@ TEST(CleanupPlanTest, TheCheapestRewriteGoesBeforeALargeMerge) {
   EXPECT_EQ(StepOf(state).kind, CleanupStep::kMergeRecords);
 }
 
+TEST(CleanupPlanTest, ATableStaysAsItIsOnlyIfItsGrowthWouldFillTheQuota) {
+  CleanupState state = Even(3, kMiB / 8, kMiB);
+  state.tables[1].growth_bytes = kMiB;
+  state.defragment_up_to = 3;
+  KeepGrowingTables(2 * kMiB, &state.tables);
+  EXPECT_EQ(StepOf(state).written_bytes, kMiB + 3 * kMiB / 8);
+  KeepGrowingTables(3 * kMiB / 2, &state.tables);
+  EXPECT_EQ(StepOf(state).last, "1000");
+  state.tables[0].garbage_bytes = 0;
+  EXPECT_GT(StepOf(state).first, "1001");
+  state.tables[2].garbage_bytes = 0;
+  EXPECT_FALSE(PlanCleanup(state).step.has_value());
+  EXPECT_EQ(state.tables[1].live_bytes(), kMiB / 8);
+}
+
+TEST(CleanupPlanTest, ASmallGrowthDoesNotFillTheQuotaEither) {
+  CleanupState state = Even(1, 99 * kMiB, kMiB);
+  state.tables[0].growth_bytes = kMiB;
+  state.defragment_up_to = 1;
+  KeepGrowingTables(100 * kMiB, &state.tables);
+  EXPECT_FALSE(PlanCleanup(state).step.has_value());
+}
+
 TEST(CleanupPlanTest, AStepThatDoesNotFitHoldsUpNoOther) {
   CleanupState state = Recorded(kFallingBehind);
   state.disk_bytes = 2 * kMiB;

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "gtest/gtest.h"
+#include "mvcc/backend/backend.h"
 #include "mvcc/index/index_load.h"
 #include "mvcc/index/index_records.h"
 #include "mvcc/index/tree_index.h"

@@ -1,6 +1,6 @@
 #pragma once
 
-// A cluster in memory that does nothing but raft, for the benchmark and the allocation test.
+// A cluster in memory that does nothing but raft, for the allocation test.
 
 #include <cstdint>
 #include <memory>
@@ -33,7 +33,6 @@ class LeanNode {
 
   RawNode& raft() { return *raft_; }
   // Answers of its own storage threads it was stepped with.
-  uint64_t steps() const { return steps_; }
 
   // Appends the messages for others to *out.
   void Run(std::vector<Message>* out) {
@@ -60,7 +59,6 @@ class LeanNode {
   void Deliver(std::vector<Message> responses, std::vector<Message>* out) {
     for (Message& m : responses) {
       if (m.to == raft_->id()) {
-        ++steps_;
         ETCDD_CHECK(raft_->Step(std::move(m)).ok());
       } else {
         out->push_back(std::move(m));
@@ -72,7 +70,6 @@ class LeanNode {
   std::unique_ptr<base::Random> random_;
   std::unique_ptr<RawNode> raft_;
   Ready ready_;
-  uint64_t steps_ = 0;
 };
 
 // Nodes 1..n, the first of them leader.
@@ -88,17 +85,10 @@ class LeanGroup {
   }
 
   RawNode& leader() { return nodes_[0]->raft(); }
-  // Messages stepped into any node.
-  uint64_t steps() const {
-    uint64_t steps = steps_;
-    for (const auto& node : nodes_) steps += node->steps();
-    return steps;
-  }
 
   void Settle() {
     do {
       for (Message& m : network_) ETCDD_CHECK(nodes_[m.to - 1]->raft().Step(std::move(m)).ok());
-      steps_ += network_.size();
       network_.clear();
       for (auto& node : nodes_) node->Run(&network_);
     } while (!network_.empty());
@@ -107,7 +97,6 @@ class LeanGroup {
  private:
   std::vector<std::unique_ptr<LeanNode>> nodes_;
   std::vector<Message> network_;
-  uint64_t steps_ = 0;
 };
 
 }  // namespace etcdd::raft

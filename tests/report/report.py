@@ -1,10 +1,12 @@
 """Runs ctest and ends with what passed, failed and was skipped; see README.md.
 
-    python3 tests/report/report.py PRESET 'CTEST OPTIONS'...
+    python3 tests/report/report.py [--meanwhile 'BUILD COMMAND'] PRESET 'CTEST OPTIONS'...
 
-Each argument after the preset is one run of ctest.
+Each argument after the preset is one run of ctest. The build command uses the CPU time that the
+first run leaves. The later runs wait for it.
 """
 
+import contextlib
 import os
 import re
 import shlex
@@ -98,12 +100,30 @@ def run_ctest(preset: str, options: str, tally: Tally) -> None:
             tally.failed.append(f"ctest {options} ended with {code}")
 
 
+def lower_priority() -> None:
+    """`nice` is not enough: a member serves long reads at low priority, and they would time out."""
+    os.nice(19)
+    with contextlib.suppress(OSError):  # some sandboxes have no scheduling policies
+        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+
+
 def main() -> int:
-    if len(sys.argv) < 3:
+    words, build_command = sys.argv[1:], "true"
+    if len(words) > 1 and words[0] == "--meanwhile":
+        _, build_command, *words = words
+    if len(words) < 2:
         sys.exit(__doc__)
+    preset, first_run, *later_runs = words
     tally = Tally()
-    for options in sys.argv[2:]:
-        run_ctest(sys.argv[1], options, tally)
+    # On a better terminal, ninja would overwrite ctest's lines.
+    with subprocess.Popen(build_command, shell=True, env={**os.environ, "TERM": "dumb"},
+                          preexec_fn=lower_priority) as build:
+        run_ctest(preset, first_run, tally)
+    if build.returncode == 0:
+        for options in later_runs:
+            run_ctest(preset, options, tally)
+    else:
+        tally.failed.append(f"the other tests did not compile: {build_command}")
     allowed = allowed_skips((HERE / "allowed_skips.tsv").read_text("utf-8"))
     lines, green = summary(tally, allowed if os.environ.get("CI") == "true" else None)
     print(*tally.ends_of_failed, "", *lines, sep="\n")

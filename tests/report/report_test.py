@@ -27,7 +27,7 @@ printf '[  PASSED  ] 7 tests.\n[  SKIPPED ] 1 test, listed below:\n[  SKIPPED ] 
 
 class ReportTest(unittest.TestCase):
 
-    def report(self, tests, ci=False):
+    def report(self, tests, ci=False, words=("p", "")):
         """(exit code, last lines) of a run of these tests; each is a name and a command."""
         with tempfile.TemporaryDirectory() as scratch:
             Path(scratch, "some_test.py").write_text(SCRIPT)
@@ -40,7 +40,7 @@ class ReportTest(unittest.TestCase):
                 f"add_test({name} {command})\n"
                 f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n"
                 for name, command in tests.items()))
-            done = subprocess.run([sys.executable, HERE / "report.py", "p", ""], cwd=scratch,
+            done = subprocess.run([sys.executable, HERE / "report.py", *words], cwd=scratch,
                                   env={**os.environ, "CI": "true" if ci else ""},
                                   capture_output=True, text=True, check=False)
         self.output = done.stdout
@@ -67,6 +67,20 @@ class ReportTest(unittest.TestCase):
         self.report({"fails": 'sh -c "seq 100 && false"', "plain": "echo fine"})
         repeated = self.output.split("--- the end of ", 1)[1].split("\n\n")[0]
         self.assertEqual(repeated.split(), ["fails", *map(str, range(41, 101))])
+
+    def test_the_first_run_overlaps_the_build_and_the_second_waits_for_it(self):
+        def wait_for(file):
+            return f"timeout 30 sh -c 'until [ -e {file} ]\ndo sleep 0.05\ndone'"
+        tests = {"first": f'sh -c "{wait_for("began")} && touch tested"', "second": "test -e built"}
+        build = f"touch began && {wait_for('tested')} && sleep 0.5 && touch built"
+        self.assertEqual(self.report(tests, words=["--meanwhile", build, "p", "-R fir", "-R sec"]),
+                         (0, ["2 passed, 0 failed, 0 skipped"]))
+
+    def test_after_a_failed_build_no_stale_program_runs(self):
+        self.assertEqual(
+            self.report({"plain": "true"}, words=["--meanwhile", "false", "p", "", ""]),
+            (1, ["FAILED: the other tests did not compile: false",
+                 "1 passed, 1 failed, 0 skipped"]))
 
     def test_what_checked_nothing_fails(self):
         tests = {"fails": "false", "missing": "./nothing", "empty": f'"{RUN}" empty_test.py',

@@ -102,7 +102,7 @@ etcdd_library(
     etcdd_snap
     etcdd_test_support
     etcdd_wal)
-etcdd_binary(NAME etcdd_sim SOURCES main.cc DEPENDS etcdd_sim_cluster CLI11::CLI11)
+etcdd_binary(NAME etcdd_sim SOURCES main.cc DEPENDS etcdd_sim_cluster etcdd_cli11)
 etcdd_test(NAME sim_checkers_test
   SOURCES access_checker_test.cc checkers_test.cc lock_checker_test.cc progress_checker_test.cc
           scheduler_test.cc
@@ -134,6 +134,7 @@ etcdd_test(NAME sim_scenarios_test
   DEPENDS etcdd_audit etcdd_sim_cluster)
 add_subdirectory(auto)
 add_subdirectory(backup)
+add_subdirectory(operator)
 
 # Each seed is 45 simulated seconds.
 set(seeds --seeds=1000 --check-probes)

@@ -5,14 +5,15 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "server/health/member/overview.h"
+#include "server/member/status/overview.h"
 
 namespace etcdd::sim {
 namespace {
 
 // The member has said that it cannot serve. A client that gives up proves nothing.
 bool HasFailed(const Operation& operation) {
-  const auto words = {"no leader", "timed out", "too many requests", "stalled", "space exceeded"};
+  const auto words = {"etcdserver: no leader", "timed out",     "too many requests",
+                      "not carried out",       "no connection", "space exceeded"};
   return std::ranges::any_of(
       words, [&operation](const char* word) { return absl::StrContains(operation.error, word); });
 }

@@ -1,6 +1,6 @@
 #pragma once
 
-// Judges the members' diagnosis (server/health/member/overview.h) in every seed: a member whose
+// Judges the members' diagnosis (server/member/status/overview.h) in every seed: a member whose
 // requests keep failing must show a condition, and a cluster that is whole must show none.
 // diagnosis_scenarios_test.cc checks that the condition names the cause.
 //

@@ -10,7 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "server/base/random.h"
-#include "server/health/member/overview.h"
+#include "server/member/status/overview.h"
 #include "tests/sim/diagnosis_checker.h"
 #include "tests/sim/scenario.h"
 

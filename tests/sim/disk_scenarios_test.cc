@@ -28,7 +28,7 @@ class SlowDiskScenario : public Scenario {
   }
 };
 
-TEST_F(SlowDiskScenario, AStalledMemberFailsRequestsFastAndSaysWhichMayTakeEffect) {
+TEST_F(SlowDiskScenario, AStalledMemberSaysWhichRequestsMayTakeEffect) {
   for (const bool leads : {false, true}) {
     Start(3, FrequentSnapshots);
     SimMember* const stalled = leads ? Leader() : Follower(0);
@@ -44,11 +44,12 @@ TEST_F(SlowDiskScenario, AStalledMemberFailsRequestsFastAndSaysWhichMayTakeEffec
     StallDisk(stalled, absl::Seconds(10));
     put_and_get("in flight");
     RunFor(absl::Milliseconds(1300));
-    ASSERT_EQ(answers.size(), 2U);
     put_and_get("refused");
+    ASSERT_EQ(answers.size(), 0U);
+    RunFor(absl::Milliseconds(7200));
     ASSERT_EQ(answers.size(), 4U);
     for (size_t i = 0; i < answers.size(); ++i) {
-      EXPECT_THAT(answers[i].error, ::testing::HasSubstr(i < 2 ? "timed out" : "disk is stalled"));
+      EXPECT_THAT(answers[i].error, ::testing::HasSubstr(i < 1 ? "timed out" : "disk is stalled"));
     }
     EXPECT_EQ(Value(other), "in flight");
     RunFor(absl::Seconds(10));

@@ -80,6 +80,7 @@ struct Operation {
   // The client gives up after this time: by the request's deadline, or by cancelling it.
   absl::Duration patience = absl::Seconds(10);
   bool tells_deadline = false;
+  bool from_go_client = false;  // else from the JSON gateway
   // Of the member, when the request arrived and when the last that the client heard left.
   Position arrival;
   Position answer;

@@ -258,6 +258,16 @@ TEST_F(LeaderScenario, AKilledLeaderOfThreeIsReplacedAtOnce) {
   ExpectAllAnswered(kAtOnce);
 }
 
+TEST_F(LeaderScenario, TheSuccessorOfAKilledLeaderIsExpected) {
+  Start(3);
+  SimMember* const follower = Follower();
+  for (SimMember* const each : Followers()) SlowDisk(each, absl::Milliseconds(20));
+  Crash(Leader());
+  ASSERT_TRUE(RunUntil(kAtOnce, [&] { return !follower->server().has_leader(); }));
+  EXPECT_TRUE(follower->server().expects_leader());
+  Finish();
+}
+
 TEST_F(LeaderScenario, KilledLeadersOfFiveSplitNoVote) {
   Start(5);
   for (int round = 0; round < 30; ++round) {

@@ -299,7 +299,7 @@ TEST_F(LeaseScenario, RenewalWaitsWhileThereIsNoLeader) {
   RunFor(Seconds(6));
   const Operation refused = Renew(follower, 1);
   EXPECT_EQ(refused.error, "etcdserver: no leader");
-  EXPECT_LT(refused.end - refused.call, Milliseconds(100));
+  EXPECT_GE(refused.end - refused.call, Seconds(7));  // only a timeout makes Patroni move
   Finish();
 }
 

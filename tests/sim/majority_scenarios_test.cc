@@ -1,10 +1,12 @@
-// What clients get from a member that has no leader. The checkers judge each scenario too: a
-// request that got `no leader` must never take effect.
+// What clients get from a member that cannot serve. The checkers judge each scenario too: a
+// request that got `no leader`, or was sent to another member, must never take effect.
 
+#include <memory>
 #include <string>
 #include <utility>
 
 #include "gtest/gtest.h"
+#include "server/base/retry_elsewhere.h"
 #include "tests/sim/scenario.h"
 
 namespace etcdd::sim {
@@ -25,6 +27,7 @@ class MajorityScenario : public Scenario {
     Crash(gone_);
     EXPECT_TRUE(
         RunUntil(absl::Seconds(20), [left] { return left->server().leadership().IsCutOff(); }));
+    RunFor(absl::Milliseconds(100));
     return left;
   }
   const Operation& Begin(SimMember* member, Operation operation) {
@@ -35,22 +38,101 @@ class MajorityScenario : public Scenario {
     RunUntil(at_most, [&operation] { return operation.result != Result::kPending; });
     return operation;
   }
+  const Operation& PutFromGo(SimMember* member) {
+    Operation put = Client::Put("k", "from Go");
+    put.from_go_client = true;
+    return Await(Begin(member, std::move(put)), absl::Milliseconds(400));
+  }
 
+  struct Watching {
+    std::shared_ptr<SimRequest> request;
+    etcdserverpb::WatchResponse last;
+    absl::Status end;
+  };
+  void OpenWatches(SimMember* member) {
+    for (Watching* const watch : {&go_watch_, &other_watch_}) {
+      etcdserverpb::WatchRequest create;
+      create.mutable_create_request()->set_key("idle");
+      RequestOptions options;
+      options.method = "/etcdserverpb.Watch/Watch";
+      options.message = create.SerializeAsString();
+      options.from_go_client = watch == &go_watch_;
+      options.on_message = [watch](const std::string& message, const Position&) {
+        EXPECT_TRUE(watch->last.ParseFromString(message));
+      };
+      options.on_end = [watch](const absl::Status& end, const Position&) { watch->end = end; };
+      watch->request = member->requests().Start(std::move(options));
+    }
+    RunFor(absl::Milliseconds(100));
+  }
+
+  Watching go_watch_;
+  Watching other_watch_;
   SimMember* gone_ = nullptr;
 };
 
 TEST_F(MajorityScenario, WithoutAMajorityOnlyLocalReadsAreServed) {
   SimMember* const left = LoseMajority();
   const Operation& waited = Begin(left, Client::Put("k", "waited"));
-  EXPECT_EQ(Await(waited, absl::Milliseconds(500)).result, Result::kPending);
-  EXPECT_EQ(Await(waited, absl::Seconds(4)).error, kNoLeader);
+  EXPECT_EQ(Await(waited, absl::Seconds(6)).result, Result::kPending);
+  EXPECT_EQ(Await(waited, absl::Seconds(2)).error, kNoLeader);
 
   constexpr absl::Duration kNoWait = absl::Milliseconds(50);
-  EXPECT_EQ(Await(Begin(left, Client::Put("k", "later")), kNoWait).error, kNoLeader);
-  EXPECT_EQ(Await(Begin(left, Client::Read("k", "", /*serializable=*/false)), kNoWait).error,
-            kNoLeader);
+  Operation read = Client::Read("k", "", /*serializable=*/false);
+  read.patience = absl::Seconds(1);
+  read.tells_deadline = true;
+  EXPECT_EQ(Await(Begin(left, read), read.patience).error, kNoLeader);
   EXPECT_EQ(Await(Begin(left, Client::Read("k", "", /*serializable=*/true)), kNoWait).result,
             Result::kOk);
+  Finish();
+}
+
+TEST_F(MajorityScenario, GoClientsLeaveAMemberThatIsCutOff) {
+  Start(3);
+  SimMember* const lost = Follower();
+  OpenWatches(lost);
+  Cut(lost, true);
+  RunFor(absl::Seconds(5));
+  EXPECT_EQ(PutFromGo(lost).error, base::kRetryElsewhereText);
+  EXPECT_EQ(go_watch_.end, base::RetryElsewhere());
+  EXPECT_TRUE(go_watch_.last.created());
+  RunFor(absl::Seconds(20));
+  EXPECT_EQ(other_watch_.end, absl::OkStatus());
+  Cut(lost, false);
+  Put(lost, "k", "back");
+  EXPECT_EQ(PutFromGo(lost).result, Result::kOk);
+  Finish();
+}
+
+TEST_F(MajorityScenario, NoWatchStaysOnAStalledMemberOrResumesAtACompactedRevision) {
+  Start(3);
+  SimMember* const stalled = Follower();
+  OpenWatches(stalled);
+  PutMany(stalled, 3);
+  const int64_t compacted = Put(stalled, "k", "last").revision;
+  Compact(stalled, compacted);
+  StallDisk(stalled, absl::Seconds(20));
+  Put(Leader(), "idle", "missed");
+  RunFor(absl::Seconds(4));
+  EXPECT_EQ(PutFromGo(stalled).error, base::kRetryElsewhereText);
+  EXPECT_EQ(go_watch_.end, base::RetryElsewhere());
+  EXPECT_EQ(go_watch_.last.header().revision(), compacted);
+  EXPECT_EQ(other_watch_.end, absl::OkStatus());
+  RunFor(absl::Seconds(7));
+  EXPECT_EQ(other_watch_.end, base::RetryElsewhere());
+  Finish();
+}
+
+TEST_F(MajorityScenario, WatchesStayThroughAShortStallAndAnElection) {
+  Start(3);
+  SimMember* const follower = Follower();
+  OpenWatches(follower);
+  StallDisk(follower, absl::Seconds(2));
+  Put(follower, "k", "after the stall");
+  Crash(Leader());
+  RunFor(absl::Seconds(10));
+  EXPECT_EQ(go_watch_.end, absl::OkStatus());
+  EXPECT_EQ(other_watch_.end, absl::OkStatus());
   Finish();
 }
 

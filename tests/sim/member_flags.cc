@@ -26,7 +26,7 @@ void GiveLittleMemory(base::Random& random, MemberSettings* settings) {
   settings->log.catch_up_bytes = 1000 + random.Uniform(10'000);
   settings->log.unsaved_bytes = 5000 + random.Uniform(50'000);
   settings->log.piece_bytes = 1 + random.Uniform(1000);
-  settings->log.window_bytes_min = settings->log.piece_bytes;
+  settings->log.window_bytes = settings->log.piece_bytes;
   settings->store.resident_bytes_max = random.Uniform(400);
   settings->store.full_scan_bytes_max = 0;
   settings->store.whole_hash_bytes_max = 0;

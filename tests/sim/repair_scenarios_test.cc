@@ -111,7 +111,8 @@ TEST_F(AddedAgainScenario, MemberThatIsOnlyRemovedKeepsItsFiles) {
   ASSERT_TRUE(Remove(Leader(), member->id()).ok());
   Restart(member);
   ASSERT_TRUE(RunUntil(absl::Seconds(30), [member] { return member->retired(); }));
-  EXPECT_FALSE(member->disk().Exists(Aside()) || member->has_damage_note());
+  EXPECT_FALSE(member->disk().Exists(Aside()));
+  EXPECT_TRUE(member->has_damage_note()) << "it records the removal";
   Finish();
 }
 

@@ -64,6 +64,7 @@ void Sender::Send(Operation operation, Done done) {
       Send(operation, done);
     });
   }
+  operation.from_go_client = number_ % 2 == 1;
   Send(member, std::move(operation), [this, done = std::move(done)](const Operation& ended) {
     if (ended.result == Result::kPending && OneIn(2)) Roam();
     if (done) done(ended);
@@ -113,6 +114,7 @@ RequestOptions Sender::OptionsFor(const Operation& operation) {
   RequestOptions options;
   options.method = std::move(wire.method);
   options.message = std::move(wire.message);
+  options.from_go_client = operation.from_go_client;
   options.token = operation.caller.token();
   options.certificate_name = operation.caller.certificate_name();
   if (operation.tells_deadline) options.timeout = operation.patience;

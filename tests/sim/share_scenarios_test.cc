@@ -14,19 +14,23 @@ namespace {
 
 class ShareScenario : public Scenario {
  protected:
+  static constexpr char kWindow[] = "etcdd_write_window_bytes";
+  static constexpr char kHeld[] = "etcdd_write_window_held_seconds_total";
   static constexpr uint64_t kValueBytes = 2000;
   static constexpr uint64_t kBacklog = 100;
-  static constexpr absl::Duration kShortWait = absl::Milliseconds(200);
+  static constexpr absl::Duration kShortWait = absl::Milliseconds(250);  // the backlog takes 1 s
 
-  void StartThree() {
-    Start(3, [](MemberSettings* settings) {
-      settings->log = {.window_bytes_min = kValueBytes};
+  void StartThree(bool has_window = true, uint64_t window_bytes = 5 * kValueBytes) {
+    Start(3, [=](MemberSettings* settings) {
+      settings->flags.features.write_window = has_window;
+      settings->log = {.window_bytes = window_bytes};
       settings->segment_bytes = 1 << 20;
       settings->flags.snapshot_count_entries = 10'000;
     });
   }
   void LimitBandwidth() {
     for (SimMember* const each : sim_->cluster().Active()) {
+      each->disk().set_speed({.sync_max = absl::Milliseconds(1)});
       each->disk().set_time_per_byte(absl::Seconds(1) / (kBacklog * kValueBytes));
     }
   }
@@ -41,18 +45,18 @@ class ShareScenario : public Scenario {
       if (write.result == Result::kOk) ++answered_;
     });
   }
-  // The member learns that it has company, and then gets the backlog.
-  void Flood(SimMember* careless, SimMember* quiet, absl::Duration patience = absl::Seconds(10)) {
-    sim_->Send(quiet, PutOf("quiet", kValueBytes), nullptr);
-    RunFor(absl::Milliseconds(10));
-    sim_->Ask(careless, PutOf("careless", kValueBytes));
-    answered_ = 0;
-    for (uint64_t i = 0; i < kBacklog; ++i) {
-      Operation put = PutOf("careless", kValueBytes);
-      put.patience = patience;
-      SendCareless(careless, std::move(put));
+  // The careless client keeps its backlog under way for a second, and then sends no more.
+  void Flood(SimMember* careless, SimMember* quiet) {
+    answered_ = kBacklog;
+    for (int step = 0; step < 100; ++step) {
+      for (; answered_ > 0; --answered_) SendCareless(careless, PutOf("careless", kValueBytes));
+      if (step == 0) sim_->Send(quiet, PutOf("quiet", 1), nullptr);
+      RunFor(absl::Milliseconds(10));
     }
-    RunFor(absl::Milliseconds(20));
+  }
+  static double Metric(SimMember* of, const std::string& name) {
+    const std::string page = of->server().metrics().registry.TextPage();
+    return std::stod(page.substr(page.find("\n" + name + " ")).substr(name.size() + 2));
   }
   void ExpectShortWaits(SimMember* quiet) {
     for (const uint64_t bytes : {uint64_t{1}, kValueBytes, uint64_t{1}}) {
@@ -86,6 +90,44 @@ TEST_F(ShareScenario, AQuietClientPassesTheBacklogWhicheverMembersBothUse) {
       EXPECT_TRUE(BacklogEndsWithin(absl::Milliseconds(1200)));
     }
   }
+  Finish();
+}
+
+TEST_F(ShareScenario, MetricsShowTheWindowAndTheTimeHeldBack) {
+  StartThree();
+  LimitBandwidth();
+  Flood(Leader(), Leader());
+  EXPECT_GE(Metric(Leader(), kWindow), kValueBytes);
+  EXPECT_TRUE(BacklogEndsWithin(absl::Seconds(3)));
+  EXPECT_EQ(Metric(Leader(), kWindow), 0);
+  EXPECT_GT(Metric(Leader(), kHeld), 1);
+  EXPECT_LT(Metric(Leader(), kHeld), 10);
+  Finish();
+}
+
+TEST_F(ShareScenario, WithoutTheGateNoWriteWaits) {
+  StartThree(/*has_window=*/false);
+  LimitBandwidth();
+  Flood(Leader(), Leader());
+  EXPECT_EQ(Metric(Leader(), kWindow), 0);
+  EXPECT_EQ(Metric(Leader(), kHeld), 0);
+  Finish();
+}
+
+TEST_F(ShareScenario, NoWriteWaitsWhenTheDisksBeginToJitter) {
+  StartThree(/*has_window=*/true, consensus::LogLimits().window_bytes);
+  for (int i = 0; i < 1000; ++i) {
+    if (i == 100) {
+      for (SimMember* const each : sim_->cluster().Active()) {
+        each->disk().set_speed({absl::Milliseconds(5), absl::Milliseconds(300)});
+      }
+    }
+    SendCareless(Leader(), PutOf("careless", kValueBytes));
+    if (i % 10 == 0) sim_->Send(Leader(), PutOf("quiet", 1), nullptr);
+    RunFor(absl::Milliseconds(10));
+  }
+  EXPECT_TRUE(RunUntil(absl::Seconds(2), [this] { return answered_ == 1000; }));
+  for (SimMember* const each : sim_->cluster().Active()) EXPECT_EQ(Metric(each, kHeld), 0);
   Finish();
 }
 
@@ -147,10 +189,16 @@ TEST_F(ShareScenario, ALockDoesNotPassAnEarlierUnlock) {
 TEST_F(ShareScenario, CancelledWritesLeaveAtOnceAndHaveNoEffect) {
   StartThree();
   LimitBandwidth();
-  Flood(Leader(), Leader(), /*patience=*/absl::Milliseconds(100));
+  Flood(Leader(), Leader());
+  for (uint64_t i = 0; i < kBacklog; ++i) {
+    Operation put = Client::Put("cancelled", absl::StrCat(i, std::string(kValueBytes, 'v')));
+    put.patience = absl::Milliseconds(100);
+    SendCareless(Leader(), std::move(put));
+  }
   RunFor(absl::Milliseconds(400));
-  EXPECT_EQ(Leader()->server().proposals().waiter().waiting_bytes(), 0U);
-  EXPECT_LT(Put(Leader(), "k", "v").revision, 40);
+  EXPECT_LE(Leader()->server().proposals().waiter().size(), kBacklog - answered_);
+  RunFor(absl::Seconds(2));
+  EXPECT_EQ(Get(Leader(), "cancelled").response.responses(0).response_range().kvs_size(), 0);
   Finish();
 }
 

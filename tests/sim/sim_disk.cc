@@ -43,6 +43,7 @@ class SimFile final : public base::File {
     disk_->ChargeSync(std::exchange(unsynced_bytes_, 0));
     return file_->Sync();
   }
+  void DropCache(uint64_t offset, uint64_t size) override { file_->DropCache(offset, size); }
   absl::Status Truncate(uint64_t size) override { return file_->Truncate(size); }
   absl::Status Preallocate(uint64_t size) override { return file_->Preallocate(size); }
   absl::StatusOr<uint64_t> Size() override { return file_->Size(); }

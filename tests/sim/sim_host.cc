@@ -34,6 +34,19 @@ absl::Status SimHost::Listen(const server::Config& /*config*/) {
   return absl::OkStatus();
 }
 
+void SimHost::RefuseWith(membership::Activity activity, std::string_view text) {
+  endpoint_->RefuseWith(activity, text);
+  member_->set_reason(std::string(text));
+}
+
+server::Host::Port SimHost::ProbePort(const std::vector<std::string>& urls,
+                                      absl::Duration timeout) {
+  const std::optional<bool> listens = network_->Listens(*endpoint_, urls);
+  if (listens.has_value()) return *listens ? Port::kOpen : Port::kClosed;
+  Wait(timeout);
+  return Port::kSilent;
+}
+
 void SimHost::Send(std::vector<std::string> urls, server::PeerRequest request,
                    absl::Duration timeout, server::PeerClient::Done done) {
   if (member_->killed()) return;

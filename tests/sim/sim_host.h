@@ -29,9 +29,8 @@ class SimHost final : public server::Host {
   base::Random& random() override;
   bool Wait(absl::Duration duration) override;
   absl::Status Listen(const server::Config& config) override;
-  void RefuseWith(membership::Activity activity, std::string_view text) override {
-    endpoint_->RefuseWith(activity, text);
-  }
+  void RefuseWith(membership::Activity activity, std::string_view text) override;
+  Port ProbePort(const std::vector<std::string>& urls, absl::Duration timeout) override;
   uint64_t TakeCallingCluster() override { return network_->CallingCluster(*endpoint_); }
   void Send(std::vector<std::string> urls, server::PeerRequest request, absl::Duration timeout,
             server::PeerClient::Done done) override;

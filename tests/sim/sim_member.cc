@@ -91,11 +91,12 @@ struct SimMember::Run {
       options->compaction_pause_max = settings.compaction_pause_max;
       options->memory.pool_bytes = settings.pool_bytes;
     };
+    if (settings.adjust_parts) settings.adjust_parts(&parts);
     return parts;
   }
 
   const MemberSettings settings;
-  server::Config config;
+  const server::Config config;
   const std::unique_ptr<base::Random> random;
   base::Metrics metrics;
   server::ServerMetrics counts{&metrics};
@@ -133,8 +134,21 @@ void SimMember::Start() {
   config_.auth_token = TokenFlag(settings_.requests);
   config_.auth_token_ttl = settings_.requests.token_ttl;
   killed_ = false;
+  reason_.clear();
   ETCDD_CHECK(!alive());
   process_.emplace([this](base::PausableWork& /*self*/) { exit_ = Main(); });
+  Resume();
+  ReportExit();
+}
+
+void SimMember::StartTool(std::function<absl::Status(server::Host&)> tool) {
+  killed_ = false;
+  ETCDD_CHECK(!alive());
+  process_.emplace([this, tool = std::move(tool)](base::PausableWork& /*self*/) {
+    SimHost host(this, world_.scheduler, world_.network);
+    exit_ = tool(host);
+    host.Disconnect();
+  });
   Resume();
   ReportExit();
 }
@@ -177,6 +191,8 @@ void SimMember::Crash(CrashKind kind) {
 }
 
 void SimMember::KeepWalFrom(uint64_t index) { run_->run.KeepWalFrom(index); }
+
+bool SimMember::has_failed_over() const { return run_->run.has_failed_over(); }
 
 void SimMember::SetPaused(bool paused) {
   ETCDD_CHECK(running());
@@ -249,6 +265,7 @@ server::RunEnd SimMember::RunOnce(server::RunHistory* history) {
 
 void SimMember::Serve(Run& run) {
   run_ = &run;
+  reason_.clear();
   server_ = run.run.server();
   strand_ = &run.host.loop();
   id_ = server_->identity().member_id;

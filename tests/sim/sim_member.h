@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -37,8 +38,10 @@
 #include "tests/sim/sim_network.h"
 
 namespace etcdd::server {
+class Host;
 struct RunEnd;
 struct RunHistory;
+struct RunParts;
 }  // namespace etcdd::server
 
 namespace etcdd::sim {
@@ -68,6 +71,7 @@ struct MemberSettings {
   uint64_t pool_bytes = server::MemoryBudget().pool_bytes;
   int64_t drift_ppm = 0;
   // These may be empty. The last two are those of RunParts.
+  std::function<void(server::RunParts*)> adjust_parts;
   std::function<std::unique_ptr<Attachment>(SimMember*)> attach;
   std::function<absl::Status()> read_archive;
   std::function<absl::Status(const server::BootstrapOptions&)> restore;
@@ -105,6 +109,8 @@ class SimMember {
   // Starts the process. With whole files the member runs at once; one without a log asks the others
   // first. Requires: not alive().
   void Start();
+  // Starts `tool` as the process instead. Requires: not alive().
+  void StartTool(std::function<absl::Status(server::Host&)> tool);
   // Requires: alive().
   void Crash(CrashKind kind);
   // SIGSTOP and SIGCONT. Requires: running().
@@ -120,6 +126,9 @@ class SimMember {
   bool running() const { return server_ != nullptr; }
   bool paused() const { return paused_; }
   bool ready() const { return ready_; }
+  // What a process without a server last told probes.
+  const std::string& reason() const { return reason_; }
+  void set_reason(std::string reason) { reason_ = std::move(reason); }
   // A repair has begun and not ended; after one of the log that takes until the vote is back.
   bool has_damage_note();
   // Removed from the cluster, or never a part of it: does not come back.
@@ -136,6 +145,7 @@ class SimMember {
   // Requires: running().
   server::EtcdServer& server() { return *server_; }
   void KeepWalFrom(uint64_t index);  // as MemberRun's
+  bool has_failed_over() const;      // likewise
   SimStrand& strand() { return *strand_; }
   SimDisk& disk() { return disk_; }
   SimClock& clock() { return clock_; }
@@ -183,6 +193,7 @@ class SimMember {
   std::optional<base::PausableWork> process_;  // while it is alive
   server::Config config_;
   absl::Status exit_;
+  std::string reason_;
   uint64_t wakes_ = 0;  // counts, so that a wake-up that is late is dropped
   bool killed_ = false;
 

@@ -125,6 +125,8 @@ void SimNetwork::Dial(Endpoint* endpoint) {
   endpoint->loop_->PostAfter(kDialInterval, [this, endpoint] {
     for (const auto& [index, other] : endpoints_) {
       if (other == endpoint || other->pages_ == nullptr || !Connected(*endpoint, *other)) continue;
+      // Two members that have each failed over do not dial each other.
+      if (endpoint->events_->IsRemoved(other->id_) || other->member_->paused()) continue;
       if (!SaysRemoved(endpoint->IdentityFor(other->id_), *other)) continue;
       return endpoint->events_->OnRemovedByOthers();
     }
@@ -141,6 +143,13 @@ uint64_t SimNetwork::CallingCluster(const Endpoint& endpoint) const {
     }
   }
   return 0;
+}
+
+std::optional<bool> SimNetwork::Listens(const Endpoint& from,
+                                        const std::vector<std::string>& urls) const {
+  const Endpoint* const to = Route(urls);
+  if (!Resolves(from, urls) || (to != nullptr && !Connected(from, *to))) return std::nullopt;
+  return to != nullptr;
 }
 
 SimNetwork::Endpoint* SimNetwork::Find(const std::vector<std::string>& urls) const {

@@ -84,6 +84,8 @@ class SimNetwork {
   void Detach(Endpoint* endpoint);
   // The cluster of a server that lists the URLs of `endpoint` and reaches them; 0: there is none.
   uint64_t CallingCluster(const Endpoint& endpoint) const;
+  // Whether a process listens at `urls`; nullopt: `from` does not reach that machine.
+  std::optional<bool> Listens(const Endpoint& from, const std::vector<std::string>& urls) const;
 
  private:
   friend class Endpoint;

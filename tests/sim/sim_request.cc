@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/base/check.h"
+#include "server/base/retry_elsewhere.h"
 
 namespace etcdd::sim {
 namespace {
@@ -19,9 +20,11 @@ class MemberEnd : public SimRequest, public Context {
 
   std::string_view method() const override { return options_.method; }
   std::optional<std::string_view> metadata(std::string_view name) const override {
+    if (name == base::kClientVersionKey && options_.from_go_client) return "3.7";
     if (name != "token" || options_.token.empty()) return std::nullopt;
     return options_.token;
   }
+  bool is_grpc() const override { return options_.from_go_client; }
   std::string_view peer() const override { return "client:1"; }
   std::string_view certificate_common_name() const override { return options_.certificate_name; }
   base::MemoryOwner* memory_owner() const override { return options_.owner.get(); }

@@ -24,6 +24,7 @@ struct RequestOptions {
   std::string method;
   std::string message;    // the first one
   bool has_more = false;  // false: the client closes its side behind the first message
+  bool from_go_client = false;
   std::string token;
   std::string certificate_name;
   std::shared_ptr<base::MemoryOwner> owner;           // its connection; may be null

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/member/status/serving.h"
 #include "tests/sim/diagnosis_checker.h"
 #include "tests/sim/scenario.h"
 
@@ -39,6 +40,9 @@ class SpaceScenario : public Scenario {
   }
   void ExpectRefusal(SimMember* member) {
     EXPECT_THAT(sim_->Ask(member, NextPut()).error, ::testing::HasSubstr("space exceeded"));
+  }
+  void ExpectRedirection(SimMember* member) {
+    EXPECT_EQ(sim_->Ask(member, NextPut()).error, "there is no connection available");
   }
   bool HasAlarm() { return Leader()->server().alarms().Active(apply::kAlarmNoSpace); }
 
@@ -99,15 +103,77 @@ TEST_F(SpaceScenario, TheOthersGoOnWithoutOneFullMember) {
     RunFor(absl::Milliseconds(200));
     const int64_t revision = Put(other, "k", "v").revision;
     RunFor(absl::Seconds(8));
-    ExpectRefusal(full);
+    ExpectRedirection(full);
     ExpectCondition(full, "disk_full");
     EXPECT_LT(full->server().store().revision(), revision);
     EXPECT_FALSE(HasAlarm());
     full->disk().Repair();
+    RunFor(absl::Milliseconds(200));  // it refuses reads until its next tick
     EXPECT_EQ(Get(full, "k").revision, revision);
     Put(full, "k", "w");
     Finish();
   }
+}
+
+TEST_F(SpaceScenario, APutThatWaitsForAFullDiskIsSentElsewhere) {
+  for (const bool leads : {false, true}) {
+    Start(3, LongLogs);
+    SimMember* const full = leads ? Leader() : Follower();
+    const int64_t revision = Put(full, "k", "v").revision;
+    full->disk().Limit(UINT64_MAX, 2 << 20);
+    RunFor(absl::Seconds(1));
+    ExpectRedirection(full);
+    full->disk().Repair();
+    RunFor(absl::Seconds(3));
+    EXPECT_EQ(Get(full, "k").revision, revision);
+    Finish();
+  }
+}
+
+TEST_F(SpaceScenario, AMemberWithoutAFreeByteSendsItsClientsAwayAtOnce) {
+  Start(3, LongLogs);
+  RunFor(absl::Seconds(5));
+  SimMember* const full = Leader();
+  FillDisk(full);
+  RunFor(absl::Milliseconds(500));
+  EXPECT_EQ(full->server().serving().obstacle(), server::Obstacle::kDiskFull);
+  EXPECT_FALSE(full->server().is_leader());
+  Finish();
+}
+
+TEST_F(SpaceScenario, AFullMemberHandsOverEachTimeThatItLeads) {
+  Start(5, LongLogs);
+  SimMember* const full = Leader();
+  FillDisk(full);
+  RunFor(absl::Seconds(5));
+  for (int round = 0; round < 3; ++round) {
+    ASSERT_FALSE(full->server().is_leader());
+    const uint64_t term = full->server().raft_term();
+    MoveLeader(Leader(), IdOf(full)).IgnoreError();
+    EXPECT_FALSE(RunUntil(absl::Seconds(5),
+                          [&] { return full->server().alarms().Active(apply::kAlarmNoSpace); }));
+    EXPECT_EQ(full->server().raft_term(), term + 2);
+  }
+  Put(Leader(), "k", "v");
+  Finish();
+}
+
+TEST_F(SpaceScenario, NoPutGetsNoSpaceBeforeTheAlarmExists) {
+  Start(1, LongLogs);
+  SimMember* const full = Leader();
+  SlowDisk(full, absl::Milliseconds(100));
+  FillDisk(full);
+  RunFor(absl::Seconds(1));
+  int refused = 0;
+  for (int i = 0; i < 3; ++i) {
+    sim_->Send(full, NextPut(), [&](const Operation& put) {
+      EXPECT_THAT(put.error, ::testing::HasSubstr("space exceeded"));
+      refused += full->server().alarms().Active(apply::kAlarmNoSpace) ? 1 : 0;
+    });
+  }
+  RunFor(absl::Seconds(5));
+  EXPECT_EQ(refused, 3);
+  Finish();
 }
 
 TEST_F(SpaceScenario, AFullFollowerRaisesNoAlarmInAQuietCluster) {

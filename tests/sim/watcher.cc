@@ -90,6 +90,7 @@ void Watcher::Connect() {
   options.message = create.SerializeAsString();
   options.token = run.caller.token();
   options.certificate_name = run.caller.certificate_name();
+  options.from_go_client = client_ % 2 == 1;
   options.has_more = true;
   // Some are quick, some so slow that the member has to wait for them.
   const bool slow = random_->Uniform(4) == 0;

@@ -12,6 +12,7 @@
 #include "proto/v3lock.pb.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
+#include "server/base/retry_elsewhere.h"
 
 namespace etcdd::sim {
 namespace {
@@ -26,7 +27,8 @@ constexpr int kNestingMax = 1000;
 bool IsRefusal(const absl::Status& status) {
   if (IsAccessError(std::string(status.message()))) return true;
   if (absl::StartsWith(status.message(), "etcdserver: quota of prefix")) return true;
-  if (absl::StartsWith(status.message(), "etcdserver: this member's disk is stalled")) return true;
+  if (absl::EndsWith(status.message(), "retry through another member")) return true;
+  if (base::IsRetryElsewhere(status)) return true;
   const auto refusals = {ErrorId::kCompacted,
                          ErrorId::kFutureRev,
                          ErrorId::kLeaseNotFound,

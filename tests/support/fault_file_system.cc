@@ -41,6 +41,7 @@ struct FaultFileSystem::Node {
 
   const bool is_directory;
   MemoryFile file;
+  bool has_failed_pages = false;  // from a failed sync until DropCache
   const void* lock_owner = nullptr;
   Entries entries;
   Entries durable;
@@ -135,7 +136,10 @@ class FaultFile final : public base::File {
       node_->file.Write(offset, std::string_view(data).substr(0, reach - std::min(reach, offset)));
       return DiskFull("write", path_);
     }
-    node_->file.Write(offset, data);
+    // As on ext4, repeating a write through the pages of a failed sync does not save it.
+    const std::string cached = node_->has_failed_pages ? node_->file.Read(offset, data.size()) : "";
+    const auto same = static_cast<size_t>(std::ranges::mismatch(data, cached).in1 - data.begin());
+    node_->file.Write(offset + same, std::string_view(data).substr(same));
     fs_->Changed();
     return absl::OkStatus();
   }
@@ -144,12 +148,19 @@ class FaultFile final : public base::File {
     absl::MutexLock lock(&fs_->mutex_);
     const absl::Status begun = Begin(FileOp::kSync, "");
     if (!begun.ok()) {
-      if (generation_ == fs_->generation_) node_->file.FailSync();
+      if (generation_ != fs_->generation_) return begun;
+      node_->file.FailSync();
+      node_->has_failed_pages = true;
       return begun;
     }
     node_->file.Sync();
     fs_->Changed();
     return absl::OkStatus();
+  }
+
+  void DropCache(uint64_t /*offset*/, uint64_t /*size*/) override {
+    absl::MutexLock lock(&fs_->mutex_);
+    node_->has_failed_pages = false;
   }
 
   absl::Status Truncate(uint64_t size) override {

@@ -13,7 +13,7 @@ _CORE = _FLOOR + _DOMAIN + [
     "server/consensus/"]
 _MEMBER = _CORE + [
     "server/start/", "server/datadir/", "server/images/", "server/upkeep/", "server/member/",
-    "server/health/", "server/health/member/"]
+    "server/health/"]
 
 # Zone -> the places its files may include besides the zone itself. The longest zone that a path
 # starts with counts.
@@ -33,8 +33,7 @@ OURS = {
     "server/backup/objects/": ["server/base/", "server/os/"],
     "server/metrics/": ["server/base/"],
     "server/os/memory/": ["server/base/"],
-    "server/config/": [
-        "server/base/", "server/datadir/file_names.h", "server/os/", "server/os/memory/"],
+    "server/config/": ["server/base/", "server/os/", "server/os/memory/"],
     "server/crypto/": [],
     "server/membership/": _FLOOR + ["mvcc/backend/"],
     "server/lease/": _FLOOR + ["mvcc/backend/", "mvcc/lease_attacher.h"],
@@ -49,10 +48,6 @@ OURS = {
     "server/metrics/top/": _FLOOR,
     "server/member/": _MEMBER + ["server/metrics/top/"],
     "server/health/": _FLOOR,
-    "server/health/member/": _MEMBER,
-    "server/health/process/": _MEMBER + [
-        "server/backup/archive/", "server/backup/archive/shipping/", "server/lifecycle/",
-        "server/lifecycle/joining/", "server/os/"],
     "server/backup/": _MEMBER,
     "server/backup/archive/": _MEMBER + ["server/backup/", "server/backup/objects/"],
     "server/backup/archive/shipping/": _MEMBER + [
@@ -82,14 +77,18 @@ OURS = {
         "server/client/", "server/config/", "server/membership/", "server/os/"],
     "server/http/": _FLOOR + [
         "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h",
-        "server/metrics/top/", "server/images/snapshot_provider.h", "server/health/member/",
+        "server/metrics/top/", "server/images/snapshot_provider.h",
         "server/membership/peer_hash.h"],
     "server/http/console/": ["server/base/", "server/http/", "server/net/http1/http1.h"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
+    "server/daemon/health/": _MEMBER + [
+        "server/backup/archive/", "server/backup/archive/shipping/", "server/lifecycle/",
+        "server/lifecycle/joining/", "server/os/"],
     "server/proxy/": [
         "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",
         "server/client/", "server/os/", "server/process/", "server/rpc/call.h",
-        "server/rpc/api_services.h", "server/rpc/methods.h", "server/rpc/request_keys.h"],
+        "server/rpc/api_services.h", "server/rpc/methods.h", "server/rpc/request_keys.h",
+        "server/rpc/proxied_connection.h"],
     "cmd/etcdd/": ["server/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/", "cmd/etcdd/flags.h",
                       "cmd/etcdd/secret_files.h"],

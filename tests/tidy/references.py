@@ -3,6 +3,8 @@ of raft libraries in tests/raft/rules.md, decisions in docs/architecture.md and 
 
 import posixpath
 import re
+from collections.abc import Iterator
+from typing import Any
 
 BEHAVIOUR = "docs/reference/behaviour.md"
 RAFT_RULES = "tests/raft/rules.md"
@@ -28,7 +30,7 @@ _ANCHOR = re.compile(r"\]\(([^)\s#:]*)#([^)\s]+)\)")
 class _Index:
     """What there is to refer to."""
 
-    def __init__(self, tree):
+    def __init__(self, tree: Any) -> None:
         self.files = tree.files
         texts = {source.path: source.text for source in tree.sources}
         self.texts = texts
@@ -38,21 +40,21 @@ class _Index:
         self.decisions = set(re.findall(r"^\| (D\d+) ", texts.get(ARCHITECTURE, ""), re.MULTILINE))
         self.adrs = {name[9:13] for name in self.files if name.startswith("docs/adr/")}
 
-    def pages(self, name):
+    def pages(self, name: str) -> list[str]:
         """Files of this name, which may begin with any of their folders."""
         name = re.sub(r"^(?:\.\.?/)+", "", name)
         return [path for path in self.files if path == name or path.endswith("/" + name)]
 
-    def has_section(self, name, number):
+    def has_section(self, name: str, number: str) -> bool:
         heading = re.compile(rf"^## {number}\. ", re.MULTILINE)
         return any(heading.search(self.texts.get(path, "")) for path in self.pages(name))
 
-    def headings(self, paths):
+    def headings(self, paths: list[str]) -> list[str]:
         return [heading for path in paths
                 for heading in re.findall(r"^#+ (.*)", self.texts.get(path, ""), re.MULTILINE)]
 
 
-def _missing_headings(source, index):
+def _missing_headings(source: Any, index: _Index) -> Iterator[tuple[int, str]]:
     for match in _HEADING.finditer(source.text):
         pages = index.pages(match.group(1))
         wanted = re.sub(r"\s+(?:(?://|#) )?", " ", match.group(2))
@@ -67,7 +69,7 @@ def _missing_headings(source, index):
             yield match.start(), f"{path} has no heading #{anchor}"
 
 
-def _missing(source, index):
+def _missing(source: Any, index: _Index) -> Iterator[tuple[int, str]]:
     """(position, text) of each reference that leads nowhere."""
     for match in _RULE.finditer(source.text):
         chapter, first, others = match.groups()
@@ -108,7 +110,7 @@ def _missing(source, index):
                 yield match.start(), f"{match.group(1)}: the link leads nowhere"
 
 
-def references(tree):
+def references(tree: Any) -> Iterator[tuple[str, int, str]]:
     index = _Index(tree)
     for source in tree.sources:
         for position, text in [*_missing(source, index), *_missing_headings(source, index)]:

@@ -5,6 +5,7 @@ import posixpath
 import re
 
 import graph
+from python_imports import editor_finds_imports, no_import_of_a_test
 from references import references
 from source import inside
 
@@ -201,6 +202,7 @@ def every_folder_has_a_readme(tree):
 
 
 SOURCE_RULES = [include_direction, raft_is_pure, include_from_root, include_order, pragma_once,
-                columns, file_lines, blanks, banned_calls, unfinished, machine_path]
+                columns, file_lines, blanks, banned_calls, unfinished, machine_path,
+                no_import_of_a_test]
 SOURCE_IN_TREE_RULES = [own_header_first, include_exists]
-TREE_RULES = [every_source_in_a_target, every_folder_has_a_readme, references]
+TREE_RULES = [every_source_in_a_target, every_folder_has_a_readme, references, editor_finds_imports]

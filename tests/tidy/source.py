@@ -44,7 +44,7 @@ class Source:
         for match in _INCLUDE.finditer(self.text):
             yield self.line_of(match.start()), match.group(1), match.group(2)
 
-    def line_of(self, position):
+    def line_of(self, position: int) -> int:
         return self.text.count("\n", 0, position) + 1
 
 

@@ -11,7 +11,7 @@ import rules
 from source import Source, inside
 
 TEXT_SUFFIXES = (".h", ".cc", ".inc", ".proto", ".py", ".md", ".cmake", ".sh", ".yaml", ".yml",
-                 "CMakeLists.txt", "Dockerfile", "Makefile")
+                 "CMakeLists.txt", "Dockerfile", "Makefile", "pyrightconfig.json")
 SKIPPED_FOLDERS = {"build", "__pycache__", "third_party", "default.etcd"}
 
 

@@ -211,6 +211,28 @@ class FormTest(unittest.TestCase):
         self.assertEqual(list(rules.every_folder_has_a_readme(good)), [])
 
 
+class PythonImportsTest(unittest.TestCase):
+    def test_no_file_imports_a_test(self):
+        for text in "import b_test\n", "from b_test import c\n", "if c:\n    import b_test as b\n":
+            self.assertEqual(found("tests/a.py", text), {"no_import_of_a_test"}, text)
+        for text in "import b_tests\n", "from b import c_test\n", "# import b_test\n":
+            self.assertEqual(found("tests/a.py", text), set(), text)
+
+    def resolves(self, *modules):
+        tree = tidy.Tree([Source("tests/a.py", "import os\nfrom b import c\n"),
+                          Source("pyrightconfig.json", '{"extraPaths": ["shared"]}\n'),
+                          *(Source(module, "") for module in modules)])
+        return all(rule != "editor_finds_imports" for _, _, rule, _ in tidy.violations(tree))
+
+    def test_a_module_is_in_the_same_folder_or_in_a_shared_one(self):
+        self.assertTrue(self.resolves("tests/b.py", "other/b.py"))
+        self.assertTrue(self.resolves("shared/b.py"))
+        self.assertFalse(self.resolves("other/b.py"))
+
+    def test_a_name_means_one_module(self):
+        self.assertFalse(self.resolves("tests/b.py", "shared/b.py"))
+
+
 class ReferencesTest(unittest.TestCase):
     PAGES = [
         Source("docs/reference/behaviour.md", "## 1. Keys\n\n- KV-001 One.\n- KV-003 Three.\n"),

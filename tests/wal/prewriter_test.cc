@@ -78,6 +78,21 @@ TEST_F(PrewriterTest, FillsTheRestInStepsWithPausesAndSyncs) {
   EXPECT_EQ(*appender_->Size(), 16 * kPageBytes);
 }
 
+TEST_F(PrewriterTest, AStepHasShortWritesAndOneSync) {
+  fs_.EnableTrace();
+  Make(100, 14 * kPageBytes)->Start();
+  strand_.RunReady();
+  uint64_t end = kPageBytes;
+  for (const Written& write : WritesIn(fs_.trace())) {
+    EXPECT_EQ(write.begin, end);
+    EXPECT_LE(write.end - write.begin, 4 * kPageBytes);
+    end = write.end;
+  }
+  EXPECT_EQ(end, 15 * kPageBytes);
+  EXPECT_EQ(fs_.Count(FileOp::kSync), 1u);
+  strand_.AdvanceBy(absl::Seconds(1));
+}
+
 TEST_F(PrewriterTest, RestsWhenFarEnoughAheadAndKeepsThePaceOfTheAppends) {
   auto file = fs_.Open(kPath, base::OpenMode::kReadWrite);
   ASSERT_TRUE(file.ok());

@@ -5,6 +5,7 @@
 #include "tests/wal/log_fixture.h"
 #include "wal/entry_reader.h"
 #include "wal/segment.h"
+#include "wal/whole_append.h"
 
 namespace etcdd::wal {
 namespace {
@@ -396,6 +397,43 @@ TEST_F(WalTest, WhatAStartReadsAfterAFailedSyncIsOnTheDiskFromThenOn) {
   Crash();
   ASSERT_EQ(Reopen(), absl::OkStatus());
   EXPECT_EQ(contents_.entries, MakeEntries(1, 4, 1));
+}
+
+TEST_F(WalTest, AWholeAppendAfterAFailedSyncLeavesNoHole) {
+  Create();
+  ASSERT_EQ(Save({1, 7, 0}, MakeEntries(1, 40, 1)).status(), absl::OkStatus());
+  fs_.Inject({.op = testing::FileOp::kSync});
+  EXPECT_FALSE(wal_->Sync().ok());
+  wal_.reset();
+  const Summary log = ReadLog(fs_, kDir, {}, IgnoreEntries).value();
+  ASSERT_EQ(AppendWhole(fs_, kDir, log, {1, 7, 41}, Views({MakeEntry(41, 1)})), absl::OkStatus());
+  Crash();
+  ASSERT_EQ(Reopen(), absl::OkStatus());
+  EXPECT_EQ(contents_.entries, MakeEntries(1, 41, 1));
+}
+
+TEST_F(WalTest, AStartSyncsTheNameOfTheLastSegment) {
+  Create();
+  fs_.Inject({.op = testing::FileOp::kSyncDir});
+  EXPECT_FALSE(Save({1, 7, 0}, {MakeEntry(1, 1, segment_bytes_)}).ok());
+  ASSERT_EQ(Reopen(), absl::OkStatus());
+  SaveAndSync({}, {MakeEntry(2, 1)});
+  Crash();
+  ASSERT_EQ(Reopen(), absl::OkStatus());
+  EXPECT_EQ(contents_.entries.size(), 2U);
+}
+
+TEST_F(WalTest, AStartFailsIfTheKernelDropsWhatItHasReplayed) {
+  Create();
+  const uint64_t synced = wal_->end().offset;
+  ASSERT_EQ(Save({}, {MakeEntry(1, 1)}).status(), absl::OkStatus());
+  wal_.reset();
+  const auto file = fs_.Open(kFirstSegment, base::OpenMode::kReadWrite).value();
+  const auto drop = [&](const EntryView&, const Place&) {
+    EXPECT_EQ(file->WriteAt(synced, std::string(4096, '\0')), absl::OkStatus());
+  };
+  EXPECT_TRUE(absl::IsAborted(Wal::Open(fs_, options(), kDir, {}, drop).status()));
+  EXPECT_EQ(Reopen(), absl::OkStatus());
 }
 
 TEST_F(WalTest, AnAbsentLogIsNotFound) {

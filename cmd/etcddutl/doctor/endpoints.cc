@@ -13,6 +13,8 @@
 #include "server/base/status_macros.h"
 #include "server/health/diagnosis.h"
 #include "server/health/summary.h"
+#include "server/membership/data_order.h"
+#include "server/membership/peer_identity.h"
 
 namespace etcdd::utl {
 namespace {
@@ -31,6 +33,27 @@ bool IsStranger(const Findings& one, const Findings& other) {
   return !Lists(one, leader != 0 ? leader : other.member_id);
 }
 
+// A failover keeps a part of the bootstrap id, and removes the others. It has replaced their
+// cluster unless that still has a leader.
+membership::DataCopy DataBeside(const Findings& one, const Findings& other) {
+  membership::DataCopy data{one.bootstrap_id};
+  const bool has_same_past =
+      ((one.bootstrap_id ^ other.bootstrap_id) & membership::kBootstrapLineageMask) == 0;
+  if (has_same_past && Lists(other, one.member_id) && !Lists(one, other.member_id) &&
+      one.overview.leader() != 0 && other.overview.leader() == 0) {
+    data.replaced = {other.bootstrap_id};
+  }
+  return data;
+}
+
+std::string OrderText(const Findings& a, const Findings& b) {
+  if (std::min(a.source, b.source) < Findings::Source::kEachMember) return "";
+  const membership::DataOrder order = CompareData(DataBeside(a, b), DataBeside(b, a));
+  if (order == membership::DataOrder::kUnordered)
+    return "; each may have writes that the other lacks";
+  return "; the newer one is at " + (order == membership::DataOrder::kNewer ? a : b).endpoint;
+}
+
 // Why the two are not of one cluster; empty if they are.
 std::string Difference(const Findings& a, const Findings& b) {
   if (a.cluster_id != 0 && b.cluster_id != 0 && a.cluster_id != b.cluster_id) {
@@ -39,7 +62,7 @@ std::string Difference(const Findings& a, const Findings& b) {
   }
   if (a.bootstrap_id != 0 && b.bootstrap_id != 0) {
     if (a.bootstrap_id != b.bootstrap_id)
-      return "different histories: one was forced, restored or started empty";
+      return "different histories: one was forced, restored or started empty" + OrderText(a, b);
     const bool is_copy =
         a.member_id == b.member_id && a.run_id != 0 && b.run_id != 0 && a.run_id != b.run_id;
     return is_copy ? "copies of one member's data" : "";

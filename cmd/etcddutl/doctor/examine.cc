@@ -63,7 +63,8 @@ std::optional<double> ValueOf(const std::string& page, const std::string& name) 
   return lines.empty() ? std::nullopt : std::optional(lines.front().value);
 }
 
-absl::StatusOr<std::string> GetMetrics(const client::ClientOptions& options) {
+absl::StatusOr<server::PeerReply> GetClientPage(const client::ClientOptions& options,
+                                                const char* path) {
   MemberClient::Options how;
   how.client_tls.cert_file = options.tls.cert_file;
   how.client_tls.key_file = options.tls.key_file;
@@ -76,22 +77,23 @@ absl::StatusOr<std::string> GetMetrics(const client::ClientOptions& options) {
     member.client_urls.push_back(absl::StrContains(endpoint, "://") ? endpoint : scheme + endpoint);
   }
   const auto endpoints = static_cast<int64_t>(options.endpoints.size());
-  ETCDD_ASSIGN_OR_RETURN(server::PeerReply reply,
-                         http->GetPage(member, "/metrics", endpoints * options.dial_timeout));
-  if (reply.status == 200) return std::move(reply.body);
-  // server/daemon/probe_server.h
-  if (reply.status == 503 && reply.body.starts_with("this member ")) {
-    return absl::FailedPreconditionError(absl::StripAsciiWhitespace(reply.body));
-  }
-  return absl::UnavailableError(absl::StrCat("/metrics has the status ", reply.status));
+  return http->GetPage(member, path, endpoints * options.dial_timeout);
+}
+
+// A process without a server answers every path but /livez with 503 and its reason
+// (server/daemon/probe_server.h).
+bool IsWaiting(const client::ClientOptions& options, const server::PeerReply& metrics) {
+  return metrics.status == 503 &&
+         GetClientPage(options, "/livez").value_or(server::PeerReply()).status == 200;
 }
 
 Findings FromMetrics(const client::ClientOptions& options, const absl::Status& refusal) {
   Findings findings{{}, absl::StrCat("The request failed: ", refusal.message())};
   v1::OverviewResponse& overview = findings.overview;
   server::ConditionList& conditions = *overview.mutable_conditions();
-  const absl::StatusOr<std::string> metrics = GetMetrics(options);
-  const std::string page = metrics.value_or("");
+  const server::PeerReply metrics =
+      GetClientPage(options, "/metrics").value_or(server::PeerReply());
+  const std::string page = metrics.status == 200 ? metrics.body : "";
   for (const MetricLine& line : LinesOf(page, "etcd_server_id")) {
     findings.source = Findings::Source::kOwnId;
     findings.member_id = line.Id("server_id");
@@ -121,10 +123,11 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
     if (server::HasCondition(overview, kNoQuorum)) {
       findings.note += " The member's log says why it does not reach the others.";
     }
-  } else if (absl::StartsWith(metrics.status().message(), "this member ")) {
-    AddCondition(kMemberWaits, 0,
-                 absl::StrCat(options.endpoints.front(), ": ", metrics.status().message()),
-                 &conditions);
+  } else if (IsWaiting(options, metrics)) {
+    AddCondition(
+        kMemberWaits, 0,
+        absl::StrCat(options.endpoints.front(), ": ", absl::StripAsciiWhitespace(metrics.body)),
+        &conditions);
     findings.note.clear();
   } else if (ValueOf(page, "etcd_server_has_leader") == 0) {
     AddCondition(kNoLeader, findings.member_id, "", &conditions);
@@ -164,7 +167,11 @@ absl::Status AskOlderMember(const client::ClientOptions& options, const base::Cl
     alarm.set_alarm(type);
   }
 
-  ETCDD_ASSIGN_OR_RETURN(const std::string page, GetMetrics(options));
+  ETCDD_ASSIGN_OR_RETURN(const server::PeerReply metrics, GetClientPage(options, "/metrics"));
+  if (metrics.status != 200) {
+    return absl::UnavailableError(absl::StrCat("/metrics has the status ", metrics.status));
+  }
+  const std::string& page = metrics.body;
   vitals.set_time_ms(absl::ToUnixMillis(clock.Wall()));
   const double quota = ValueOf(page, "etcd_server_quota_backend_bytes").value_or(0);
   vitals.set_quota_bytes(static_cast<uint64_t>(std::max(quota, 0.0)));

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
 
@@ -11,8 +10,11 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/migrate/tls_advice.h"
 #include "server/base/disk/directories.h"
+#include "server/base/disk/volume.h"
+#include "server/base/json.h"
 #include "server/base/status_macros.h"
 #include "server/membership/etcd_release.h"
+#include "server/membership/peer_members.h"
 #include "server/net/tls/tls_stream.h"
 
 namespace etcdd::utl {
@@ -46,7 +48,7 @@ absl::StatusOr<Hash> AskHash(MemberClient& ask, const membership::Member& member
   const std::string body = absl::StrCat("{\"revision\":", revision, "}");
   ETCDD_ASSIGN_OR_RETURN(const PeerReply reply,
                          ask.AskPeer(member.peer_urls, Get("/members/hashkv", body), kHashTimeout));
-  const auto object = nlohmann::json::parse(reply.body, nullptr, /*allow_exceptions=*/false);
+  const auto object = base::ParseJson(reply.body);
   if (!object.is_object() || !object.contains("header") || !object["header"].is_object()) {
     return absl::DataLossError("no hash in the answer");
   }
@@ -101,7 +103,7 @@ void AskHealth(MemberClient& ask, MemberFacts* facts) {
     facts->health_error = std::string(reply.status().message());
     return;
   }
-  const auto object = nlohmann::json::parse(reply->body, nullptr, /*allow_exceptions=*/false);
+  const auto object = base::ParseJson(reply->body);
   if (!object.is_object() || !object.contains("health")) {
     facts->health_error = StatusAndBody(*reply);
   } else if (object["health"] != "true") {
@@ -192,7 +194,7 @@ void MemberClient::Pause(absl::Duration length) {
 
 absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::string>& urls,
                                     uint64_t changed) {
-  const auto listed = ask.AskPeer(urls, Get("/members"), kAnswerTimeout);
+  const auto listed = ask.AskPeer(urls, membership::MembersQuestion(), kAnswerTimeout);
   if (!listed.ok()) {
     return absl::UnavailableError(
         absl::StrCat("cannot list the members: ", listed.status().message(),
@@ -249,12 +251,8 @@ absl::StatusOr<DiskFacts> LookAtDisk(const std::string& data_dir, const std::str
     ETCDD_ASSIGN_OR_RETURN(const uint64_t log_bytes, BytesBelow(wal_dir));
     disk.used_bytes += log_bytes;
   }
-  const std::string snap_dir = base::JoinPath(member_dir, "snap");
-  const bool has_snap = std::filesystem::exists(snap_dir, error);
-  const auto space = std::filesystem::space(has_snap ? snap_dir : data_dir, error);
-  disk.free_bytes = space.capacity == 0 ? UINT64_MAX : space.available;  // some report no size
-  if (!error) return disk;
-  return absl::InvalidArgumentError(absl::StrCat("cannot read ", data_dir, ": ", error.message()));
+  disk.free_bytes = base::VolumeFreeBytes(base::JoinPath(member_dir, "snap"));
+  return disk;
 }
 
 }  // namespace etcdd::utl

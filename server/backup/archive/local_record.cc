@@ -10,7 +10,7 @@
 #include "server/base/crc32c.h"
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
-#include "server/datadir/file_names.h"
+#include "server/config/file_names.h"
 
 namespace etcdd::archive {
 namespace {

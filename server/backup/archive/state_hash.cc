@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/backend.h"
 #include "server/backup/archive/header.h"
 #include "server/base/coding.h"
 #include "server/base/crc32c.h"

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "mvcc/store/store.h"
 #include "server/backup/archive/names.h"
 #include "server/backup/objects/object_store.h"

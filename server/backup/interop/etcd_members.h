@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "server/base/file_system.h"
 #include "server/config/data_dir.h"
 #include "server/membership/member.h"

@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "mvcc/backend/backend.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::replay {

@@ -9,7 +9,7 @@
 #include <memory>
 
 #include "absl/status/status.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 
 namespace etcdd::replay {
 

@@ -3,29 +3,19 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
-#include "raft/conf_change.h"
-#include "server/apply/request_reader.h"
 #include "server/backup/replay/cancellable_backend.h"
-#include "server/base/api_error.h"
-#include "server/base/check.h"
-#include "server/base/coding.h"
 #include "server/base/log/quiet_thread.h"
 #include "server/base/status_macros.h"
 #include "server/member/admission/write_costs.h"
-#include "server/member/cluster/offline_change.h"
-#include "server/member/state/applier_parts.h"
-#include "server/membership/cluster_version.h"
 #include "server/start/applied_revision.h"
-#include "server/start/bootstrap.h"
 
 namespace etcdd::replay {
 namespace {
 
 constexpr uint64_t kMiB = 1 << 20;
-constexpr uint64_t kBatchBytesMax = kMiB;
-constexpr uint64_t kBatchRecordsMax = 4096;
 // A file of the log: packed, unpacked, and as entries.
 constexpr uint64_t kEntriesBytes = 3 * archive::kLogFileBytes;
 
@@ -39,12 +29,6 @@ server::EtcdServerOptions OptionsWith(const MemoryShares& memory) {
   server::EtcdServerOptions options;
   options.store.resident_bytes_max = memory.value_bytes;
   return options;
-}
-
-server::EtcdServerParts PartsWith(const base::Clock* clock) {
-  server::EtcdServerParts parts;
-  parts.clock = clock;
-  return parts;
 }
 
 }  // namespace
@@ -63,73 +47,36 @@ MemoryShares::MemoryShares(uint64_t memory_bytes)
 Replayer::Replayer(const ReplayOptions& place, const archive::File& base)
     : cancelled_(place.cancelled),
       check_memory_(place.check_memory),
-      identity_{.cluster_id = base.generation.timeline.cluster_id},
       memory_(place.memory_bytes),
-      options_(OptionsWith(memory_)),
-      state_(PartsWith(place.clock), options_, &metrics_, identity_),
-      index_(base.end.index) {}
+      applier_(place.clock, OptionsWith(memory_),
+               {.cluster_id = base.generation.timeline.cluster_id},
+               {absl::bind_front(&Replayer::CheckMemoryFor, this),
+                absl::bind_front(&Replayer::AfterBatch, this)}) {}
 
 absl::StatusOr<std::unique_ptr<Replayer>> Replayer::Open(const ReplayOptions& place,
                                                          std::shared_ptr<mvcc::Backend> backend,
                                                          const archive::File& base) {
   const base::QuietThread quiet;
   std::unique_ptr<Replayer> replayer(new Replayer(place, base));
-  server::ReplicatedState& state = replayer->state_;
   ETCDD_RETURN_IF_ERROR(
-      state.Restore({Cancellable(std::move(backend), place.cancelled), base.end.index, nullptr}));
-  replayer->quota_.emplace(*state.backend(), /*limit_bytes=*/-1);  // it only changes replies
-  replayer->batch_ = state.backend()->NewBatch();
+      replayer->applier_.Open(Cancellable(std::move(backend), place.cancelled), base.end.index));
   return replayer;
 }
 
 absl::Status Replayer::Apply(const archive::ArchivedEntry& archived) {
-  const raft::Entry& entry = archived.entry;
-  ETCDD_CHECK(entry.index == index_ + 1);
   const base::QuietThread quiet;
-  if (!store().batch_open()) store().BeginBatch(batch_.get());
-  if (entry.type == raft::EntryType::kNormal && !entry.data.empty()) {
-    ETCDD_RETURN_IF_ERROR(ApplyRequest(archived));
-  } else if (entry.type == raft::EntryType::kConfChange) {
-    // No data depends on it, so a malformed one must not stop a restore.
-    if (const auto change = raft::DecodeConfChange(entry.data.view()); change.ok()) {
-      server::ApplyChangeOffline(*change, archived.rules.learners_max, state_.cluster(), *batch_);
-    }
-  }
-  index_ = entry.index;
-  term_ = entry.term;
-  if (batch_->bytes() < kBatchBytesMax && batch_->count() < kBatchRecordsMax) {
-    return absl::OkStatus();
-  }
-  ETCDD_RETURN_IF_ERROR(WriteBatch());
-  return IsRemovalDue() ? RemoveCompacted() : absl::OkStatus();
+  return applier_.Apply(archived.entry,
+                        {archived.rules.joined_release, archived.rules.learners_max});
 }
 
 absl::Status Replayer::Settle() {
-  if (store().batch_open()) ETCDD_RETURN_IF_ERROR(WriteBatch());
+  ETCDD_RETURN_IF_ERROR(applier_.WriteBatch());
   return RemoveCompacted();
 }
 
-absl::Status Replayer::ApplyRequest(const archive::ArchivedEntry& archived) {
-  const raft::Entry& entry = archived.entry;
-  const auto request = apply::ParseInternalRequest(entry.data.view());
-  if (!request) return apply::UnreadableEntry(entry.index, entry.term, "it is no request");
-  if (!applier_.has_value() || rules_ != archived.rules) {
-    rules_ = archived.rules;
-    apply::ApplierParts parts = server::ApplierPartsOf(state_);
-    parts.metrics = &metrics_;
-    parts.quota = &*quota_;
-    parts.identity = identity_;
-    parts.joined_release = rules_.joined_release;
-    applier_.emplace(parts);
-  }
-  if (const uint64_t bytes = check_memory_ ? DeletionBytes(*request) : 0; bytes > kBatchBytesMax) {
-    ETCDD_RETURN_IF_ERROR(check_memory_(bytes));
-  }
-  absl::Status status = applier_->Apply(*request, {entry.index, entry.term}, *batch_).status;
-  if (!status.ok() && !base::IsRequestError(status)) return status;
-  const bool sets_version = request->kind == apply::RequestKind::kClusterVersionSet ||
-                            request->kind == apply::RequestKind::kV2;
-  return sets_version ? membership::CheckServerVersion(state_.cluster()) : absl::OkStatus();
+absl::Status Replayer::CheckMemoryFor(const apply::InternalRequest& request) {
+  const uint64_t bytes = check_memory_ ? DeletionBytes(request) : 0;
+  return bytes > server::OfflineApplier::kBatchBytesMax ? check_memory_(bytes) : absl::OkStatus();
 }
 
 // The Applier reports a request that cannot be parsed.
@@ -139,7 +86,7 @@ uint64_t Replayer::DeletionBytes(const apply::InternalRequest& request) {
   };
   if (etcdserverpb::LeaseRevokeRequest revoke;
       request.kind == apply::RequestKind::kLeaseRevoke && parse(&revoke)) {
-    const lease::LeaseSize size = state_.lessor().SizeOf(revoke.id());
+    const lease::LeaseSize size = applier_.state().lessor().SizeOf(revoke.id());
     return server::Deletion{size.keys, size.key_bytes}.bytes();
   }
   etcdserverpb::TxnRequest txn;
@@ -149,39 +96,36 @@ uint64_t Replayer::DeletionBytes(const apply::InternalRequest& request) {
   return may_delete ? server::MeasureDeletion(txn, store()).bytes() : 0;
 }
 
-absl::Status Replayer::WriteBatch() {
-  batch_->Put(mvcc::Bucket::kMeta, server::kConsistentIndexKey, base::BigEndian64(index_));
-  batch_->Put(mvcc::Bucket::kMeta, server::kTermKey, base::BigEndian64(term_));
-  server::PutAppliedRevision(index_, store(), batch_.get());
-  ETCDD_RETURN_IF_ERROR(state_.backend()->Write(*batch_));
-  store().FinishBatch();
-  unswept_records_ += batch_->count();
-  unswept_bytes_ += batch_->bytes();
-  batch_->Clear();
-  if (store().stats().key_bytes > memory_.key_bytes) ETCDD_RETURN_IF_ERROR(RemoveCompacted());
+absl::Status Replayer::AfterBatch(uint64_t records, uint64_t bytes) {
+  unswept_records_ += records;
+  unswept_bytes_ += bytes;
+  if (IsRemovalDue() || store().stats().key_bytes > memory_.key_bytes) {
+    ETCDD_RETURN_IF_ERROR(RemoveCompacted());
+  }
   const uint64_t key_bytes = store().stats().key_bytes;
   if (key_bytes <= memory_.key_bytes) return check_memory_ ? check_memory_(0) : absl::OkStatus();
-  return OutOfMemory(absl::StrCat("the keys take ", key_bytes, " bytes of memory at entry ", index_,
-                                  ", and the replay has ", memory_.key_bytes,
+  return OutOfMemory(absl::StrCat("the keys take ", key_bytes, " bytes of memory at entry ",
+                                  applier_.index(), ", and the replay has ", memory_.key_bytes,
                                   " for them: give it more memory"));
 }
 
 bool Replayer::IsRemovalDue() {
   return unswept_records_ >= std::max(kUnsweptRecordsMin, store().stats().index_keys / 2) ||
-         unswept_bytes_ >= std::max(kUnsweptBytesMin, state_.backend()->SizeBytes() / 2);
+         unswept_bytes_ >= std::max(kUnsweptBytesMin, applier_.state().backend()->SizeBytes() / 2);
 }
 
 absl::Status Replayer::RemoveCompacted() {
   const std::unique_ptr<mvcc::Compaction> compaction = store().NewCompaction();
   if (compaction == nullptr) return absl::OkStatus();
-  for (bool more = true; more; batch_->Clear()) {
+  const std::unique_ptr<mvcc::Batch> batch = applier_.state().backend()->NewBatch();
+  for (bool more = true; more; batch->Clear()) {
     ETCDD_RETURN_IF_ERROR(CheckCancelled(cancelled_));
-    ETCDD_ASSIGN_OR_RETURN(more, compaction->Step(batch_.get()));
+    ETCDD_ASSIGN_OR_RETURN(more, compaction->Step(batch.get()));
     if (!more) {
       store().TakeOffRemoved(compaction.get());
-      server::PutAppliedRevision(index_, store(), batch_.get());
+      server::PutAppliedRevision(applier_.index(), store(), batch.get());
     }
-    if (batch_->count() > 0) ETCDD_RETURN_IF_ERROR(state_.backend()->Write(*batch_));
+    if (batch->count() > 0) ETCDD_RETURN_IF_ERROR(applier_.state().backend()->Write(*batch));
   }
   compaction->Finish();
   unswept_records_ = unswept_bytes_ = 0;

@@ -1,26 +1,19 @@
 #pragma once
 
-// Applies archived entries to a database outside a running member. It uses the same ReplicatedState
-// and Applier as a member, so each entry has the effect that it had in the live cluster.
-//
-// A membership change updates only the member list, because a restore starts a new raft log.
+// Applies archived entries with an OfflineApplier, within the memory limit of a replay.
 //
 // Used by one thread at a time; blocks on the disk. It must not be used after an error.
 
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
 #include "mvcc/store/store.h"
-#include "server/apply/applier.h"
-#include "server/apply/quota.h"
 #include "server/backup/archive/log_file.h"
 #include "server/backup/replay/replay_options.h"
-#include "server/base/metrics.h"
-#include "server/member/state/replicated_state.h"
+#include "server/member/state/offline_applier.h"
 
 namespace etcdd::replay {
 
@@ -48,33 +41,21 @@ class Replayer {
 
   // The revision after the last applied entry.
   int64_t revision() { return store().latest_revision(); }
-  mvcc::Store& store() { return state_.store(); }
+  mvcc::Store& store() { return applier_.state().store(); }
 
  private:
   Replayer(const ReplayOptions& place, const archive::File& base);
 
-  absl::Status ApplyRequest(const archive::ArchivedEntry& archived);
+  absl::Status CheckMemoryFor(const apply::InternalRequest& request);
   uint64_t DeletionBytes(const apply::InternalRequest& request);
-  absl::Status WriteBatch();
+  absl::Status AfterBatch(uint64_t records, uint64_t bytes);
   bool IsRemovalDue();
   absl::Status RemoveCompacted();
 
   const std::atomic<bool>* const cancelled_;
   const std::function<absl::Status(uint64_t)> check_memory_;
-  // The cluster id salts the hashes of passwords that etcd 3.4 has put into the log.
-  const apply::Identity identity_;
   const MemoryShares memory_;
-  const server::EtcdServerOptions options_;
-  base::Metrics registry_;  // nobody reads it
-  server::ServerMetrics metrics_{&registry_};
-  server::ReplicatedState state_;
-  std::optional<apply::Quota> quota_;
-  std::optional<apply::Applier> applier_;
-  archive::Rules rules_;  // of applier_
-
-  std::unique_ptr<mvcc::Batch> batch_;
-  uint64_t index_;
-  uint64_t term_ = 0;
+  server::OfflineApplier applier_;
   // Written since compacted records were last removed.
   uint64_t unswept_records_ = 0;
   uint64_t unswept_bytes_ = 0;

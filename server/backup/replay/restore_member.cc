@@ -1,24 +1,39 @@
 #include "server/backup/replay/restore_member.h"
 
 #include <algorithm>
-#include <limits>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "server/backup/archive/local_record.h"
+#include "server/backup/archive/log_file.h"
+#include "server/backup/replay/check_files.h"
+#include "server/backup/replay/recovery_plan.h"
+#include "server/backup/replay/timeline_order.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/membership/data_order.h"
 
 namespace etcdd::replay {
+namespace {
+
+// A file server that loses power may keep only a part of the last upload. The plan ends before an
+// empty file, which loses no more than if that upload had not begun.
+void DiscountTornUpload(objects::ObjectStore& store, archive::Timeline& timeline) {
+  std::vector<archive::File>& logs = timeline.generations.back().logs;
+  if (logs.empty() || logs.back().level > 0) return;
+  if (absl::IsDataLoss(archive::ReadLog(store, logs.back()).status())) logs.back().stored_bytes = 0;
+}
+
+}  // namespace
 
 absl::StatusOr<int64_t> RaisedRevision(const archive::Catalog& catalog) {
-  int64_t highest = 0;
-  for (const archive::Timeline& timeline : catalog.timelines) {
-    highest = std::max(highest, timeline.newest.revision);
-  }
-  if (highest > std::numeric_limits<int64_t>::max() - 3 * kRaiseStep) {
+  const int64_t highest = HighestRevision(catalog);
+  const auto raised = membership::NextRevision(0, kRaiseStep, highest, /*margin=*/kRaiseStep);
+  if (!raised.has_value()) {
     return absl::FailedPreconditionError(
         absl::StrCat("revision ", highest, " is too high to be raised; use --keep-revision"));
   }
-  return (highest / kRaiseStep + 2) * kRaiseStep;
+  return *raised;
 }
 
 absl::StatusOr<Rebuilt> RebuildIn(
@@ -65,6 +80,43 @@ absl::StatusOr<Rebuilt> RestoreMember(const RestorePoint& point, const ReplayOpt
   };
   ETCDD_RETURN_IF_ERROR(backup::RestoreWith(offline, dir, make_backend));
   return rebuilt;
+}
+
+absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& config,
+                            const server::BootstrapOptions& cluster) {
+  ETCDD_ASSIGN_OR_RETURN(archive::Catalog catalog, ReadSteadyCatalog(*place.store));
+  for (archive::Timeline& timeline : catalog.timelines) DiscountTornUpload(*place.store, timeline);
+  if (catalog.timelines.empty())
+    return absl::NotFoundError("the backup is gone; start the member again");
+  const auto plan = PlanRecovery(
+      catalog, {.timeline = config.backup.restore_timeline, .now = place.clock->Wall()});
+  if (!plan.ok()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(plan.status().message(),
+                     ". Restore each member with `etcddutl backup restore`, or name a timeline "
+                     "with --backup-restore-timeline"));
+  }
+  if (!plan->shortfall.empty()) {
+    ETCDD_LOG(kWarn, "the backup lacks its newest writes", {{"detail", plan->shortfall}});
+  }
+  RestorePoint point{plan->timeline, plan->target};
+  ETCDD_ASSIGN_OR_RETURN(point.raise_to, RaisedRevision(catalog));
+  backup::Offline offline;
+  offline.fs = place.fs;
+  offline.clock = place.clock;
+  backup::RestoreOptions options;
+  options.name = cluster.name;
+  options.peer_urls = cluster.peer_urls;
+  options.others = cluster.others;
+  options.member_id = cluster.member_id;
+  ETCDD_ASSIGN_OR_RETURN(const Rebuilt rebuilt,
+                         RestoreMember(point, place, offline, options,
+                                       server::DataDir(config.data_dir, config.wal_dir)));
+  ETCDD_LOG(kWarn, "all members were empty; restored the backup",
+            {{"timeline", point.timeline->id.Name()},
+             {"restored", PositionText(rebuilt.end)},
+             {"raised-revision", point.raise_to}});
+  return absl::OkStatus();
 }
 
 }  // namespace etcdd::replay

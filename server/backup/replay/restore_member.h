@@ -13,6 +13,8 @@
 #include "absl/status/statusor.h"
 #include "server/backup/replay/rebuild.h"
 #include "server/backup/restore.h"
+#include "server/config/config.h"
+#include "server/start/bootstrap.h"
 
 namespace etcdd::replay {
 
@@ -43,5 +45,10 @@ absl::StatusOr<Rebuilt> RebuildIn(
 absl::StatusOr<Rebuilt> RestoreMember(const RestorePoint& point, const ReplayOptions& place,
                                       const backup::Offline& offline,
                                       backup::RestoreOptions options, const server::DataDir& dir);
+
+// For --backup-restore-if-empty: restores the newest state, with a raised revision, for the member
+// and the cluster that `cluster` names.
+absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& config,
+                            const server::BootstrapOptions& cluster);
 
 }  // namespace etcdd::replay

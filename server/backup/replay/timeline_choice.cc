@@ -5,6 +5,7 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "server/backup/replay/timeline_order.h"
 
 namespace etcdd::replay {
 namespace {
@@ -15,13 +16,6 @@ using Kind = RecoveryTarget::Kind;
 
 bool Restores(const Timeline& timeline, const RecoveryTarget& target) {
   return !ChainsTo(timeline, target).empty();
-}
-
-bool IsSuperseded(const Timelines& timelines, const Timeline& parent) {
-  return std::ranges::any_of(timelines, [&](const Timeline* child) {
-    return std::ranges::any_of(child->origins,
-                               [&](const Origin& one) { return parent.IsSupersededBy(one); });
-  });
 }
 
 const Timeline* ParentOf(const Timelines& timelines, const Origin& origin) {
@@ -83,10 +77,8 @@ const Timeline* ParentWithTheSameTime(const Timelines& timelines, const Timeline
 }  // namespace
 
 Timelines TimelinesMeant(const Timelines& timelines, const RecoveryTarget& target) {
-  Timelines last = timelines;
-  std::erase_if(last, [&](const Timeline* one) { return IsSuperseded(timelines, *one); });
   Timelines meant;
-  for (const Timeline* one : last.empty() ? timelines : last) {
+  for (const Timeline* one : NewestTimelines(timelines)) {
     Timelines seen;
     const Timeline* found = Find(timelines, *one, target, &seen);
     if (found == nullptr) continue;

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <memory>
 #include <optional>
 #include <system_error>
 #include <utility>
@@ -119,6 +120,10 @@ class PosixFile final : public File {
     return absl::OkStatus();
   }
 
+  void DropCache(uint64_t offset, uint64_t size) override {
+    if (!AdviseToDrop(offset, size)) DropByDirectWrite(offset, size);
+  }
+
   absl::Status Truncate(uint64_t size) override {
     if (size < HeldPaths::kHeaderBytes) hold_.reset();  // else it would count as overwritten
     if (Retry([&] { return ftruncate(fd_.get(), static_cast<off_t>(size)); }) != 0) {
@@ -161,6 +166,33 @@ class PosixFile final : public File {
   }
 
  private:
+  bool AdviseToDrop(uint64_t offset, uint64_t size) {
+    return MayCall(SYS_fadvise64) &&
+           posix_fadvise(fd_.get(), static_cast<off_t>(offset), static_cast<off_t>(size),
+                         POSIX_FADV_DONTNEED) == 0;
+  }
+
+  // The kernel drops the pages of a range before a direct write to it, even if that write fails.
+  // So this writes the range's own bytes. Requires: the range consists of whole blocks.
+  void DropByDirectWrite(uint64_t offset, uint64_t size) {
+    constexpr size_t kBlockBytes = 4096;
+    std::string buffer(size + kBlockBytes, '\0');
+    void* aligned = buffer.data();
+    size_t space = buffer.size();
+    std::align(kBlockBytes, size, aligned, space);
+    const int fd = fd_.get();
+    const auto at = static_cast<off_t>(offset);
+    const uint64_t end = std::clamp(Size().value_or(0), offset, offset + size);
+    const size_t bytes = end - offset;
+    if (std::cmp_not_equal(Retry([&] { return pread(fd, aligned, bytes, at); }), bytes)) return;
+    const int flags = fcntl(fd, F_GETFL);
+    if (flags < 0 || fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) return;
+    const size_t padded = (bytes + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
+    Retry([&] { return pwrite(fd, aligned, padded, at); });
+    fcntl(fd, F_SETFL, flags);
+    if (padded > bytes) Truncate(end).IgnoreError();  // zeros count as the end of a log
+  }
+
   // A large file goes to the disk as it grows. Otherwise its sync would queue megabytes at once,
   // and the WAL's next sync would wait for them.
   void StartWriteback() {
@@ -175,11 +207,9 @@ class PosixFile final : public File {
   // A reserved file is a log: it is written once and seldom read. Its pages would push useful ones
   // out of the cache, and the next write is cheaper on pages that were just in use.
   void UncacheSynced() {
-    if (written_end_ < cached_from_ + 2 * kCachedPieceBytes || !MayCall(SYS_fadvise64)) return;
+    if (written_end_ < cached_from_ + 2 * kCachedPieceBytes) return;
     const uint64_t end = (written_end_ / kCachedPieceBytes - 1) * kCachedPieceBytes;
-    // Only a hint.
-    posix_fadvise(fd_.get(), static_cast<off_t>(cached_from_),
-                  static_cast<off_t>(end - cached_from_), POSIX_FADV_DONTNEED);
+    AdviseToDrop(cached_from_, end - cached_from_);
     cached_from_ = end;
   }
 

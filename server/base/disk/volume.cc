@@ -1,15 +1,36 @@
 #include "server/base/disk/volume.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/file.h>
-#include <sys/statvfs.h>
+#include <sys/vfs.h>
+#include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "server/base/disk/descriptor.h"
+#include "server/base/disk/disk_budget.h"
+#include "server/base/disk/files.h"
 #include "server/base/seccomp.h"
 
 namespace etcdd::base {
+namespace {
+
+// ext4 counts up to so many bytes as free that not even root can use.
+constexpr uint64_t kExt4OwnBytesMax = 16 << 20;
+
+uint64_t WritableBytes(const struct statfs& disk) {
+  if (disk.f_blocks == 0) return UINT64_MAX;
+  const auto block_bytes = static_cast<uint64_t>(disk.f_frsize);
+  const uint64_t for_users = disk.f_bavail * block_bytes;
+  if (disk.f_type != EXT4_SUPER_MAGIC || geteuid() != 0) return for_users;
+  // Root goes on in ext4's reserved blocks, but such a disk still counts as almost full.
+  const uint64_t for_root = std::min<uint64_t>(disk.f_bfree * block_bytes, kDiskHeadroomBytes);
+  return std::max(for_users, for_root - std::min(for_root, kExt4OwnBytesMax));
+}
+
+}  // namespace
 
 int LockOpenFile(int fd) {
   struct flock whole {};  // start 0 and length 0
@@ -20,16 +41,18 @@ int LockOpenFile(int fd) {
   return Retry([&] { return flock(fd, LOCK_EX | LOCK_NB); });
 }
 
-std::optional<uint64_t> VolumeFreeBytes(int fd, bool for_root) {
-  struct statvfs disk {};
-  if (!MayCall(SYS_fstatfs) || fstatvfs(fd, &disk) != 0 || disk.f_blocks == 0) return std::nullopt;
-  return uint64_t{disk.f_frsize} * (for_root ? disk.f_bfree : disk.f_bavail);
+uint64_t VolumeFreeBytesOf(int fd) {
+  struct statfs disk {};
+  return MayCall(SYS_fstatfs) && fstatfs(fd, &disk) == 0 ? WritableBytes(disk) : UINT64_MAX;
 }
 
-std::optional<uint64_t> VolumeFreeBytes(const char* path) {
-  struct statvfs disk {};
-  if (!MayCall(SYS_statfs) || statvfs(path, &disk) != 0 || disk.f_blocks == 0) return std::nullopt;
-  return uint64_t{disk.f_frsize} * disk.f_bavail;
+uint64_t VolumeFreeBytes(std::string path) {
+  if (!MayCall(SYS_statfs)) return UINT64_MAX;
+  struct statfs disk {};
+  for (; statfs(path.c_str(), &disk) != 0; path = ParentOf(path)) {
+    if (errno != ENOENT || ParentOf(path) == path) return UINT64_MAX;
+  }
+  return WritableBytes(disk);
 }
 
 }  // namespace etcdd::base

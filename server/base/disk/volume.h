@@ -3,7 +3,7 @@
 // File locks and free space, which not every file system offers in the same way. Thread-safe.
 
 #include <cstdint>
-#include <optional>
+#include <string>
 
 namespace etcdd::base {
 
@@ -11,10 +11,10 @@ namespace etcdd::base {
 // errno; EAGAIN or EACCES if another holds it. Like etcd, uses flock where OFD locks are missing.
 int LockOpenFile(int fd);
 
-// Free bytes on the file system of `fd`; `for_root` includes the reserved blocks. nullopt if the
-// file system reports no size, as ramfs and many FUSE drivers do.
-std::optional<uint64_t> VolumeFreeBytes(int fd, bool for_root);
-// The same for a path, without the reserved blocks.
-std::optional<uint64_t> VolumeFreeBytes(const char* path);
+// The bytes that this process can write to the file system of `fd`. UINT64_MAX if that is not
+// known: ramfs and many FUSE drivers report no size. Blocks.
+uint64_t VolumeFreeBytesOf(int fd);
+// The same for `path`, which need not exist yet.
+uint64_t VolumeFreeBytes(std::string path);
 
 }  // namespace etcdd::base

@@ -18,6 +18,9 @@ constexpr absl::Duration kSyncJitter = absl::Milliseconds(2);
 // Without this bound, a queue that grows slowly would become the usual time.
 constexpr absl::Duration kNormalSyncMax = absl::Milliseconds(10);
 constexpr int kSyncsInUsualTime = 64;
+constexpr int kNormalDeviations = 3;
+// The disk may still be busy with a job's bytes for so long after its last step.
+constexpr absl::Duration kJobDisturbsFor = absl::Seconds(1);
 // The rate settles where the WAL stalls for the ratio of these two: 0.5 % of the time.
 constexpr absl::Duration kRateHalvingStall = absl::Milliseconds(20);
 constexpr absl::Duration kRateDoublingTime = absl::Seconds(4);
@@ -37,9 +40,10 @@ ProcessWal& TheProcessWal() {
   return *wal;
 }
 
-WalSyncs ProcessWalSyncs() {
+WalSyncs NoteJobStep(absl::Duration now) {
   ProcessWal& wal = TheProcessWal();
   const absl::MutexLock lock(&wal.mutex);
+  wal.syncs.last_job_step = now;
   return wal.syncs;
 }
 
@@ -48,7 +52,13 @@ WalSyncs ProcessWalSyncs() {
 void WalSyncs::Add(absl::Duration begin, absl::Duration end, uint64_t synced_bytes) {
   const absl::Duration took = end - begin;
   const absl::Duration normal = std::min({took, 2 * usual + kSyncJitter, kNormalSyncMax});
-  stalled += took - normal;
+  const absl::Duration without_job = undisturbed + kNormalDeviations * deviation + kSyncJitter;
+  stalled += took - std::clamp(without_job, normal, took);
+  if (begin - last_job_step > kJobDisturbsFor) {
+    const absl::Duration error = std::min(took, 2 * without_job) - undisturbed;
+    undisturbed += error / kSyncsInUsualTime;
+    deviation += (absl::AbsDuration(error) - deviation) / kSyncsInUsualTime;
+  }
   usual += (normal - usual) / kSyncsInUsualTime;
   bytes += synced_bytes;
   last_end = end;
@@ -68,8 +78,8 @@ void WritePacer::Wait(uint64_t bytes) { absl::SleepFor(DelayAfter(bytes)); }
 absl::Duration WritePacer::DelayAfter(uint64_t bytes) {
   step_bytes_ += bytes;
   if (step_bytes_ < kStepBytes / 2) return absl::ZeroDuration();
-  const absl::Duration delay = NextDelay(std::exchange(step_bytes_, 0),
-                                         TheProcessWal().clock->Monotonic(), ProcessWalSyncs());
+  const absl::Duration now = TheProcessWal().clock->Monotonic();
+  const absl::Duration delay = NextDelay(std::exchange(step_bytes_, 0), now, NoteJobStep(now));
   return delay < kDelayMin ? absl::ZeroDuration() : delay;
 }
 

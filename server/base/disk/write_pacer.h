@@ -5,6 +5,7 @@
 // A disk does not report its limit, so each job searches for it. The job starts slowly, speeds up
 // while the WAL's syncs stay fast, and slows down when they stall. It may always write 8 MiB/s more
 // than the WAL does, so it finishes under any load. While the WAL is idle, it has no limit.
+// A sync is no stall if the disk often takes as long while no job runs.
 //
 //   WritePacer pacer;
 //   for (...) {
@@ -27,6 +28,10 @@ struct WalSyncs {
   absl::Duration stalled;  // what syncs took beyond their usual time; only grows
   absl::Duration usual;    // a recent mean, which outliers hardly move
   absl::Duration last_end = -absl::InfiniteDuration();
+  // The recent mean of the syncs that no job has disturbed, and their mean deviation from it.
+  absl::Duration undisturbed;
+  absl::Duration deviation;
+  absl::Duration last_job_step = -absl::InfiniteDuration();
 };
 
 // Counts its own lifetime as a sync of this process's WAL. Only real files use it, so no job waits

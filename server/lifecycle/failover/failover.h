@@ -8,41 +8,33 @@
 // Requires: this process has locked the directory.
 
 #include <cstdint>
-#include <functional>
 #include <memory>
-#include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "server/config/config.h"
 #include "server/datadir/directory_state.h"
 #include "server/datadir/failover_record.h"
 #include "server/lifecycle/peer_survey.h"
 #include "server/member/etcd_server_options.h"
+#include "server/start/archived_history.h"
 #include "server/start/bootstrap.h"
 #include "server/start/host.h"
 
 namespace etcdd::server {
 
-// How far the backup archive reaches for the member's cluster.
-struct ArchivedHistory {
-  std::string timeline;  // empty: the archive has nothing of this cluster
-  uint64_t index = 0;
-  int64_t revision = 0;
-  std::string forced_timeline;  // of a newer cluster that a failover has made; empty: none
-};
-using ArchiveReader = std::function<absl::StatusOr<ArchivedHistory>(const FailoverRecord&)>;
-
 struct FailoverRequest {
   uint64_t bump_revisions = 0;
   bool asks_peers = true;
-  bool is_dry_run = false;     // if true, other members do not cancel their failover for this one
-  ArchiveReader read_archive;  // may be empty
+  bool is_dry_run = false;       // if true, other members do not cancel their failover for this one
+  bool gives_up_others = false;  // the operator chooses this data over a cluster that is lost
+  ArchiveReader read_archive;    // may be empty
 };
 
 struct FailoverPlan {
   FailoverRecord record;
+  uint64_t commit_index = 0;  // of the former log; may be too low
   Survey peers;
   absl::StatusOr<ArchivedHistory> archive = ArchivedHistory();
   absl::Status refusal;  // OK: the member may fail over
@@ -66,13 +58,18 @@ struct StoppedMember {
 absl::Status WriteFailover(Host& host, const Config& config, StoppedMember member,
                            FailoverRecord* record);
 
-// Decides, just before the member first serves, whether it still may. Asks the peers again if
-// `record` says so. Saves the result in the record, and returns OK for both Stage::kClaimed and
-// Stage::kGivenUp. `follows_plan`: this start has run PlanFailover, and so has waited for silent
-// peers already.
-absl::Status ClaimFailover(Host& host, const Config& config, bool follows_plan,
-                           FailoverRecord* record);
+// Decides, just before the member first serves, whether it still may. It repeats the checks of the
+// plan if `record` says so, and returns OK for both Stage::kClaimed and Stage::kGivenUp. It saves
+// only the latter: a start that fails after the claim must claim again. `follows_plan`: this start
+// has run PlanFailover, and so has waited for silent peers and read the archive already.
+absl::Status ClaimFailover(Host& host, const Config& config, const ArchiveReader& read_archive,
+                           bool follows_plan, FailoverRecord* record);
 
+// Tells every peer that asks from now on what the member does, and how far its former log reaches.
+absl::Status AnnounceFailover(Host& host, const Config& config, const FailoverRecord& record,
+                              membership::Activity activity, absl::string_view reason);
+
+void WarnOfUnreadArchive(const absl::Status& error);
 // Logs which writes the new cluster lacks.
 void WarnOfLostWrites(const FailoverRecord& record, int64_t last_revision);
 

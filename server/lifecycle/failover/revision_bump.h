@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "server/config/data_dir.h"
 #include "server/datadir/failover_record.h"
 #include "server/member/etcd_server_options.h"
@@ -27,14 +27,14 @@ absl::Status CheckDatabaseLoads(Host& host, const EtcdServerOptions& options,
 
 // Applies the entries that the database lacks, durably, and returns the revision after them.
 // Entries name revisions, so the bump must come after all of them.
-absl::StatusOr<int64_t> ApplyWholeLog(Host& host, const EtcdServerOptions& options,
-                                      const Bootstrapped& log,
+absl::StatusOr<int64_t> ApplyWholeLog(Host& host, const DataDir& dir,
+                                      const EtcdServerOptions& options, const Bootstrapped& log,
                                       const std::shared_ptr<mvcc::Backend>& backend);
 
-// Raises the revision by record.bump_revisions, durably and only once. The bump is not a raft
-// entry, so replaying the WAL would miss it. This therefore first records a snapshot at the WAL's
-// end: new members then get the database, and no repair rebuilds it from the WAL.
-// Requires: ApplyWholeLog has succeeded.
+// Raises the revision to last_revision + bump_revisions of `record`, durably. The bump is not a
+// raft entry, so replaying the WAL would miss it. This therefore first records a snapshot at the
+// WAL's end: new members then get the database, and no repair rebuilds it from the WAL. Requires:
+// ApplyWholeLog has succeeded.
 absl::Status BumpForcedRevision(Host& host, const DataDir& dir, const FailoverRecord& record,
                                 const Bootstrapped& log, mvcc::Backend& backend);
 

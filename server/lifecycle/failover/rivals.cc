@@ -1,35 +1,40 @@
 #include "server/lifecycle/failover/rivals.h"
 
-#include <tuple>
+#include "server/base/status_macros.h"
+#include "server/lifecycle/failover/sources.h"
 
 namespace etcdd::server {
 namespace {
 
 using membership::Activity;
+using membership::DataOrder;
 
-// Whether the peer comes from this member's cluster, with or without a failover in between.
-bool IsRelated(const FailoverRecord& own, const SurveyedPeer& peer) {
-  if (peer.cluster_id != own.cluster_id) return false;
-  return own.bootstrap_id == 0 || peer.kind == SurveyedPeer::Kind::kOwnCluster;
+// The newer data wins, and of equal data the higher id. A rival tells the end of its former log.
+bool HasPrecedence(const FailoverRecord& own, const SurveyedPeer& rival) {
+  const DataOrder order =
+      membership::CompareData({.term = rival.log_term, .index = rival.log_index},
+                              {.term = own.log_term, .index = own.log_index});
+  return order == DataOrder::kSame ? rival.member_id > own.member_id : order == DataOrder::kNewer;
 }
 
-// A failover removes all other members, so the log names those of each older history.
-bool IsOfNewerHistory(const FailoverRecord& own, const SurveyedPeer& peer) {
-  return own.bootstrap_id != 0 && peer.bootstrap_id != 0 && peer.bootstrap_id != own.bootstrap_id &&
-         !own.removed_ids.contains(peer.member_id) && peer.activity != Activity::kWaitsWithData;
-}
-
-// The more complete log wins, as in a raft election.
-bool ComesFirst(const FailoverRecord& own, const SurveyedPeer& peer) {
-  return std::tie(peer.log_term, peer.log_index, peer.member_id) >
-         std::tie(own.log_term, own.log_index, own.member_id);
-}
-
-absl::Status NewerCluster(const SurveyedPeer& peer) {
+absl::Status CheckOtherHistory(const FailoverRecord& record, const SurveyedPeer& peer) {
+  const OwnData own = FormerData(record);
+  const bool yields = peer.activity == Activity::kWaitsWithData && !GoesOnWithout(own, peer);
+  if (record.bootstrap_id == 0 || HasSameHistory(own, peer) || yields) return absl::OkStatus();
+  const DataOrder order = CompareWithOwn(peer, own);
+  if (order == DataOrder::kOlder) return absl::OkStatus();
+  if (order == DataOrder::kUnordered) {
+    return absl::FailedPreconditionError(
+        peer.Label() +
+        " belongs to another cluster with the same past, and nothing orders the two. To keep "
+        "this member's data, stop that cluster and run `etcddutl failover`. To join it, run "
+        "`etcddutl set-aside`");
+  }
   return absl::FailedPreconditionError(
       peer.Label() +
       " belongs to a newer cluster, which a failover has made. To join it, start this member with "
-      "an empty data directory. Keep the old one: it may hold lost writes");
+      "an empty data directory. Keep the old one: it may hold lost writes. If that cluster is to "
+      "be given up, stop its members");
 }
 
 absl::Status RivalComesFirst(const SurveyedPeer& peer) {
@@ -54,11 +59,13 @@ absl::Status CheckMayFailOver(const FailoverRecord& own, const std::set<uint64_t
   for (const SurveyedPeer& peer : peers) {
     if (!IsRelated(own, peer)) continue;
     if (peer.activity == Activity::kClaimsFailover) return RivalComesFirst(peer);
-    if (IsOfNewerHistory(own, peer)) return NewerCluster(peer);
+    ETCDD_RETURN_IF_ERROR(CheckOtherHistory(own, peer));
     if (peer.has_quorum) return QuorumRuns();
-    if (peer.activity == Activity::kPlansFailover && ComesFirst(own, peer))
+    if (peer.activity == Activity::kPlansFailover && HasPrecedence(own, peer))
       verdict = RivalComesFirst(peer);
-    if (peer.activity != Activity::kWaitsWithData) running.insert(peer.member_id);
+    if (peer.activity != Activity::kWaitsWithData && peer.activity != Activity::kSeeksCluster) {
+      running.insert(peer.member_id);
+    }
   }
   std::erase_if(running, [&voters](uint64_t id) { return !voters.contains(id); });
   // A member that is alone removes nobody. It only bumps its revision.
@@ -71,13 +78,12 @@ absl::Status CheckMayServe(const FailoverRecord& own, const Survey& peers) {
     // An old address in the list may lead to this member itself.
     if (!IsRelated(own, peer) || (peer.member_id == own.member_id && !peer.has_quorum)) continue;
     if (peer.activity == Activity::kClaimsFailover) {
-      if (ComesFirst(own, peer)) return RivalComesFirst(peer);
+      if (HasPrecedence(own, peer)) return RivalComesFirst(peer);
       verdict = absl::UnavailableError("it waits for " + peer.Label() + " to give up its failover");
-    } else if (IsOfNewerHistory(own, peer)) {
-      return NewerCluster(peer);
-    } else if (peer.has_quorum) {
-      return QuorumRuns();
+      continue;
     }
+    ETCDD_RETURN_IF_ERROR(CheckOtherHistory(own, peer));
+    if (peer.has_quorum) return QuorumRuns();
   }
   return verdict;
 }

@@ -17,6 +17,7 @@
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/membership/join_key.h"
 #include "server/membership/legacy_answers.h"
+#include "server/membership/peer_members.h"
 #include "server/start/join.h"
 #include "server/start/peer_questions.h"
 #include "server/start/stop_reason.h"
@@ -244,7 +245,10 @@ class Joiner {
     questions.WaitUntil([&] { return std::ranges::any_of(view.peers, admits); });
     ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
     std::vector<uint64_t> empty_ids;
-    for (const Peer& peer : view.peers) empty_ids.push_back(peer.empty_id);
+    for (const Peer& peer : view.peers) {
+      empty_ids.push_back(peer.empty_id);
+      if (hooks_.see_peer) ETCDD_RETURN_IF_ERROR(hooks_.see_peer(peer.identity));
+    }
     // With a list of one, nothing can show later that this cluster is gone.
     const uint64_t caller = host_.TakeCallingCluster();
     const absl::Duration now = host_.clock().Monotonic();
@@ -262,7 +266,7 @@ class Joiner {
 
   void LookAt(Peer* peer, server::PeerQuestions* questions) {
     const auto ask_for_list = [this, peer, questions](bool has_read) {
-      questions->Ask(peer->urls, GetQuestion("/members"), question_timeout_,
+      questions->Ask(peer->urls, membership::MembersQuestion(), question_timeout_,
                      [this, peer, has_read](const server::PeerAnswer& reply) {
                        ReadList(reply, peer);
                        peer->is_current = has_read && peer->cluster_id != 0;
@@ -283,8 +287,9 @@ class Joiner {
     }
     peer->identity = reply->sender;
     if (reply->status != 200) return ReadRefusal(reply->body, peer);
-    peer->members = membership::MembersFromJson(reply->body).value_or(std::vector<Member>());
-    if (!peer->members.empty()) peer->cluster_id = membership::MemberIdFromText(reply->cluster_id);
+    membership::PeerMembers listed = membership::ParsePeerMembers(reply);
+    peer->members = std::move(listed.members);
+    if (!peer->members.empty()) peer->cluster_id = listed.cluster_id;
     if (peer->cluster_id == 0) peer->problem = "it names no members of its cluster yet";
     if (reply->sender.bootstrap.known()) peer->bootstrap_id = reply->sender.bootstrap.value;
     if (Lists(*peer, self_.former_id)) return;

@@ -20,7 +20,7 @@
 
 namespace etcdd::joining {
 
-// Optional callbacks of FindCluster. An error from the last two makes it fail.
+// Optional callbacks of FindCluster. An error from all but the first makes it fail.
 struct Hooks {
   // Checks whether the archive holds a backup. View::archive explains the result.
   std::function<absl::Status()> read_archive;
@@ -28,6 +28,8 @@ struct Hooks {
   std::function<absl::Status(const server::Successor&)> save_successor;
   // Checks after each wait that the member's files have not changed.
   std::function<absl::Status()> check_files;
+  // Gets what each peer says about itself, in each round.
+  std::function<absl::Status(const membership::PeerIdentity&)> see_peer = nullptr;
 };
 
 // How the member is to start: by joining a cluster, by founding one, or with its empty WAL.

@@ -290,17 +290,18 @@ Step NextStep(const Config& config, const View& view) {
     if (MayTakeUnusedId(config, view, view.peers[at])) return {kJoinAsAdded, "", {}, at};
   }
   if (!config.IsAuto()) {
-    if (self.files == OldFiles::kRemoved) return {kStopAsRemoved, self.removal};
+    if (self.files == OldFiles::kRemoved) return {kStopAsRemoved, self.removal + self.way_back};
     return {kStop, absl::StrCat("no member of cluster ", base::LogId(self.cluster_id),
                                 " lists a new member at ", OwnUrls(config),
                                 ". Start the other members, and see `etcdctl member list`; ",
                                 Problems(view))};
   }
-  if (!clusters.empty()) return {kWait, "the cluster has not added it; " + Problems(view)};
+  if (!clusters.empty())
+    return {kWait, "the cluster has not added it; " + Problems(view) + self.way_back};
   if (self.files == OldFiles::kNone) return Found(config, view);
   return {kWait, absl::StrCat("no member of its cluster answers. If that was forced or restored, ",
-                              "move ", config.data_dir, " away; it may hold newer writes. ",
-                              Problems(view))};
+                              "move ", config.data_dir, " away; it may hold newer writes",
+                              self.way_back, ". ", Problems(view))};
 }
 
 std::string HowToReplace(const Config& config, uint64_t id) {

@@ -13,12 +13,13 @@
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
+#include "server/config/file_names.h"
 #include "server/datadir/aside_dir.h"
 #include "server/datadir/bootstrap_id_file.h"
-#include "server/datadir/file_names.h"
 #include "server/datadir/lost_disk.h"
 #include "server/datadir/member_log.h"
 #include "server/datadir/owner.h"
+#include "server/datadir/set_aside.h"
 #include "server/lifecycle/joining/joiner.h"
 #include "server/start/stop_reason.h"
 #include "wal/wal.h"
@@ -27,37 +28,6 @@ namespace etcdd::repair {
 namespace {
 
 using joining::HowToReplace;
-
-// The names in the WAL's directory that the WAL has made.
-absl::StatusOr<std::vector<std::string>> WalFiles(base::FileSystem& fs,
-                                                  const server::DataDir& dir) {
-  ETCDD_ASSIGN_OR_RETURN(std::vector<std::string> names, base::Contents(fs, dir.WalDir()));
-  std::erase_if(names, [](const std::string& name) {
-    return !name.ends_with(".wal") && !name.ends_with(".wal.broken") && !name.ends_with(".tmp");
-  });
-  return names;
-}
-
-absl::Status MoveMemberFiles(base::FileSystem& fs, const server::DataDir& dir,
-                             const std::string& aside) {
-  const std::string snap = base::JoinPath(aside, "snap");
-  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, aside));
-  ETCDD_ASSIGN_OR_RETURN(const std::string version, base::ReadFile(fs, dir.VersionFile()));
-  ETCDD_RETURN_IF_ERROR(
-      base::WriteDurably(fs, base::JoinPath(aside, server::kVersionFileName), version));
-  // The operator may keep other files on the WAL's disk, and the next copy replaces this one.
-  const std::string wal = base::JoinPath(aside, "wal");
-  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, wal));
-  ETCDD_ASSIGN_OR_RETURN(const auto names, WalFiles(fs, dir));
-  for (const std::string& name : names) {
-    ETCDD_RETURN_IF_ERROR(
-        base::MoveFile(fs, base::JoinPath(dir.WalDir(), name), base::JoinPath(wal, name)));
-  }
-  if (fs.Exists(dir.WalDir())) ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.WalDir()));
-  const std::string home = server::BackendHome(fs, dir.SnapDir());
-  ETCDD_RETURN_IF_ERROR(base::MoveContents(fs, home, snap + home.substr(dir.SnapDir().size())));
-  return base::MoveContents(fs, dir.SnapDir(), snap);
-}
 
 class OldFiles {
  public:
@@ -82,6 +52,7 @@ class OldFiles {
     // Only the cluster of these files can take their place: a restored or forced one may lack their
     // writes.
     ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, damage_.cluster_id, damage_.member_id));
+    if (is_told_of_removal_) AnnounceData();
     const absl::StatusOr<joining::Admission> place =
         joining::FindCluster(host_, config_, Self(), Hooks());
     if (!place.ok()) {
@@ -138,9 +109,38 @@ class OldFiles {
   absl::Status ReadOwner() {
     ETCDD_ASSIGN_OR_RETURN(const std::optional<server::Owner> owner, server::FindOwner(fs_, dir_));
     if (!owner.has_value()) return absl::OkStatus();
+    ETCDD_ASSIGN_OR_RETURN(const std::optional<server::Damage> note,
+                           server::ReadDamageNote(fs_, dir_));
+    is_told_of_removal_ = note.has_value() && note->removed;
     damage_.member_id = owner->member_id;
     damage_.cluster_id = owner->cluster_id;
     return absl::OkStatus();
+  }
+
+  // A member that plans a failover learns from this what it would lose.
+  void AnnounceData() {
+    const server::LogFacts log = server::ReadLogFacts(fs_, dir_).value_or(server::LogFacts());
+    membership::PeerIdentity own = host_.peer_client()->IdentityFor(0);
+    own.log_term = log.last_term;
+    own.log_index = log.last_index;
+    own.raft_term = std::max(log.raft_term, damage_.newer_term);
+    own.revision = damage_.newer_revision;
+    if (damage_.newer_term != 0) own.data = membership::DataStatus::kReplaced;
+    host_.peer_client()->Identify(own);
+  }
+
+  // If that cluster is lost too, the next failover must pass its term and its revision.
+  absl::Status NoteNewerCluster(const membership::PeerIdentity& peer) {
+    const membership::PeerIdentity own = host_.peer_client()->IdentityFor(0);
+    if (!is_told_of_removal_ || peer.activity != membership::Activity::kUntold ||
+        !peer.bootstrap.known() || peer.bootstrap.value == own.bootstrap.value ||
+        !SharesRemovals(own, peer) || peer.raft_term <= damage_.newer_term) {
+      return absl::OkStatus();
+    }
+    damage_.newer_term = peer.raft_term;
+    damage_.newer_revision = std::max(damage_.newer_revision, peer.revision);
+    AnnounceData();
+    return server::WriteDamageNote(fs_, dir_, damage_);
   }
 
   absl::Status BeginRepair() {
@@ -195,6 +195,15 @@ class OldFiles {
     self.id = damage_.removed ? 0 : damage_.new_id;
     self.id_is_from_repair = self.id != 0;
     self.removal = damage_.found;
+    if (is_told_of_removal_) {
+      self.way_back = absl::StrCat(
+          ". To join the cluster that went on, stop this member, move its data away with `etcddutl "
+          "set-aside --data-dir ",
+          dir_.root(), config_.wal_dir.empty() ? "" : " --wal-dir ", config_.wal_dir,
+          "`, and start it. To take a failover back and lose its writes, set the failed-over "
+          "member aside instead, run `rm ",
+          server::DamageNotePath(dir_), "`, and restart this member");
+    }
     self.others = damage_.others;
     return self;
   }
@@ -202,6 +211,7 @@ class OldFiles {
   joining::Hooks Hooks() {
     joining::Hooks hooks;
     hooks.check_files = [this] { return files_check_ = CheckSameFiles(); };
+    hooks.see_peer = [this](const auto& peer) { return NoteNewerCluster(peer); };
     // A note with the new id would have the next start delete the files. The cluster repeats the
     // id.
     if (lost_.has_value()) return hooks;
@@ -305,7 +315,8 @@ class OldFiles {
   const server::DataDir dir_;
   server::Damage damage_;
   std::optional<server::LostDisk> lost_;
-  absl::Status files_check_;  // the last result of CheckSameFiles
+  bool is_told_of_removal_ = false;  // only the note records it, and not the member's log
+  absl::Status files_check_;         // the last result of CheckSameFiles
 };
 
 }  // namespace
@@ -315,7 +326,7 @@ absl::Status GiveUpFiles(server::Host& host, const server::Config& config, serve
 }
 
 absl::Status RemoveMemberFiles(base::FileSystem& fs, const server::DataDir& dir) {
-  ETCDD_ASSIGN_OR_RETURN(const auto names, WalFiles(fs, dir));
+  ETCDD_ASSIGN_OR_RETURN(const auto names, WalFileNames(fs, dir));
   for (const std::string& name : names) {
     ETCDD_RETURN_IF_ERROR(fs.RemoveTree(base::JoinPath(dir.WalDir(), name)));
   }

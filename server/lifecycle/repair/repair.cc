@@ -25,6 +25,7 @@
 #include "server/lifecycle/repair/snapshot_receiver.h"
 #include "server/lifecycle/repair/twin_check.h"
 #include "server/membership/member.h"
+#include "server/membership/peer_members.h"
 #include "server/start/peer_questions.h"
 #include "server/start/stop_reason.h"
 
@@ -265,28 +266,27 @@ absl::StatusOr<server::PeerUrls> Repairer::FindSenders(const server::LogFacts& l
   size_t strangers = 0;
   std::vector<membership::PeerIdentity> listing;  // the senders that list this member
   const std::vector<server::PeerAnswer> answers = server::AskEach(
-      server::InAnyCluster(host_), damage_.others, {"GET", "/members", {}, {}, {}}, timeout);
+      server::InAnyCluster(host_), damage_.others, membership::MembersQuestion(), timeout);
   ETCDD_RETURN_IF_ERROR(CheckStop());
   for (size_t at = 0; at < answers.size(); ++at) {
     const std::vector<std::string>& urls = damage_.others[at];
     const server::PeerAnswer& reply = answers[at];
-    if (!reply.ok() || reply->status != 200) {
+    const membership::PeerMembers cluster = membership::ParsePeerMembers(reply);
+    if (cluster.cluster_id == 0) {
       refusal_ = absl::StrCat(urls.front(), " does not serve");
-    } else if (membership::MemberIdFromText(reply->cluster_id) != log.cluster_id) {
+    } else if (cluster.cluster_id != log.cluster_id) {
       refusal_ = absl::StrCat(urls.front(), " is of cluster ", reply->cluster_id);
       ++strangers;
     } else {
-      const auto members =
-          membership::MembersFromJson(reply->body).value_or(std::vector<membership::Member>());
-      const auto listed = std::ranges::find(members, log.member_id, &membership::Member::id);
-      if (listed != members.end()) self.peer_urls = listed->peer_urls;
+      const membership::Member* const listed = cluster.Find(log.member_id);
+      if (listed != nullptr) self.peer_urls = listed->peer_urls;
       // A restore with the same names, URLs and token makes the same ids.
-      if (has_served && listed != members.end() && listed->client_urls.empty()) {
+      if (has_served && listed != nullptr && listed->client_urls.empty()) {
         refusal_ = absl::StrCat(urls.front(), " has not seen this member run; it may have been ",
                                 "restored from a backup. ", HowToReplace(config_, log.member_id));
       } else {
         senders.push_back(urls);
-        if (listed != members.end()) listing.push_back(reply->sender);
+        if (listed != nullptr) listing.push_back(reply->sender);
       }
     }
   }

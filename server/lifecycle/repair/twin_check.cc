@@ -7,6 +7,7 @@
 #include "server/base/log.h"
 #include "server/member/replacement.h"
 #include "server/membership/member.h"
+#include "server/membership/peer_members.h"
 
 namespace etcdd::server {
 namespace {
@@ -17,17 +18,11 @@ constexpr absl::Duration kTwinWaitInOwnDirectory = absl::Milliseconds(250);
 // All that etcd and etcdd 0.2 tell: whether some member of the owner's cluster answers at URLs
 // that it lists as the owner's.
 bool MayAnswerAsOwner(Host& host, const Owner& owner, absl::Duration timeout) {
-  const auto reply = host.Ask(owner.peer_urls, {"GET", "/members", {}, {}, {}}, timeout);
-  if (!reply.ok() || reply->status != 200 ||
-      membership::MemberIdFromText(reply->cluster_id) != owner.cluster_id) {
-    return false;
-  }
-  const auto is_owner = [&owner](const membership::Member& member) {
-    return member.id == owner.member_id &&
-           std::ranges::is_permutation(member.peer_urls, owner.peer_urls);
-  };
-  const auto members = membership::MembersFromJson(reply->body);
-  return members.ok() && std::ranges::any_of(*members, is_owner);
+  const membership::PeerMembers cluster = membership::ParsePeerMembers(
+      host.Ask(owner.peer_urls, membership::MembersQuestion(), timeout));
+  const membership::Member* const listed = cluster.Find(owner.member_id);
+  return cluster.cluster_id == owner.cluster_id && listed != nullptr &&
+         std::ranges::is_permutation(listed->peer_urls, owner.peer_urls);
 }
 
 }  // namespace

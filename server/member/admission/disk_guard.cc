@@ -4,30 +4,26 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/backend.h"
 #include "server/apply/quota.h"
 #include "server/apply/request_reader.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/consensus/throttle.h"
 #include "server/health/facts.h"
-#include "server/health/member/overview.h"
 #include "server/images/snapshot_installer.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/local_member.h"
 #include "server/member/member_events.h"
 #include "server/member/proposals.h"
+#include "server/member/status/overview.h"
 
 namespace etcdd::server {
 namespace {
 
-// Stays free on both disks, for small deletes and a restart.
-constexpr uint64_t kDiskReserveBytes = 4 << 20;
-// For a step of the cleanup, and for the puts that are in the leader's log before the alarm.
-constexpr uint64_t kRecoveryBytesMin = 48 << 20;
 // About what a record takes beside its key and value. A compaction writes as much to delete it.
 constexpr uint64_t kDiskBytesPerRecord = 32;
-// A byte of a put goes into the WAL, the database and perhaps its index. One more is the margin.
-constexpr uint64_t kDiskBytesPerPutByte = 4;
 // A disk that cannot take a put of this size is full, also if none waits.
 constexpr uint64_t kCapacityBytesMin = 256 << 10;
 // Puts wait so long before they are refused. A purge or the cleanup may be about to free space.
@@ -56,20 +52,14 @@ DiskGuard::DiskGuard(LocalMember* member, Components* own) : member_(*member), o
 }
 
 void DiskGuard::OnTick() {
-  uint64_t free = FreeBytes();
-  if (free != UINT64_MAX) {
-    const uint64_t of_database = own_.host.database_free_bytes();
-    free = std::min(free, of_database - std::min(of_database, UpdateRecoveryBytes()));
-  }
-  const uint64_t capacity = (free - std::min(free, kDiskReserveBytes)) / kDiskBytesPerPutByte;
+  UpdateGrants();
+  const uint64_t capacity = std::min(database_.put_bytes, fuller_.put_bytes);
   NoteSlowdown();
   UpdateFull(capacity);
   if (short_since_ != absl::InfiniteDuration()) {
     // A snapshot may free a WAL file, but its flush must fit.
     const uint64_t unflushed = UnflushedBytes();
-    if (unflushed > kCapacityBytesMin && kDiskReserveBytes + 2 * unflushed < FreeBytes()) {
-      RequireSnapshot();
-    }
+    if (unflushed > kCapacityBytesMin && unflushed < fuller_.copy_bytes) RequireSnapshot();
   }
   const uint64_t allowed = full_.has_value() ? RefusePuts(*full_) : MakeSpace(capacity);
   own_.raft->LimitPuts(member_.backend().PutBytesPerSecondMax(), allowed);
@@ -91,14 +81,37 @@ bool DiskGuard::OthersHaveQuorum() const {
   int majority = 0;
   for (const MemberFacts& each : facts.members) {
     if (each.is_learner) continue;
-    const bool has_space = each.id == own_.identity.member_id ? !is_full() : !each.disk_is_full;
+    const bool has_space = each.id == own_.identity.member_id
+                               ? short_since_ == absl::InfiniteDuration()
+                               : !each.disk_is_full;
     majority += each.is_reachable && has_space ? 1 : -1;
   }
   return majority > 0 || !facts.is_known();
 }
 
 bool DiskGuard::NeedsAlarm() const {
-  return is_full() && !member_.is_learner() && (member_.is_leader() || !OthersHaveQuorum());
+  if (!is_full() || member_.is_learner()) return false;
+  return !OthersHaveQuorum() || (member_.is_leader() && member_.raft_term() == tried_term_);
+}
+
+bool DiskGuard::MayRaiseAlarm() const {
+  if (!full_.has_value() || !NeedsAlarm()) return false;
+  if (member_.is_leader()) return true;
+  // The alarm is of no use while this member cannot store the entries before it.
+  if (own_.raft->IsBacklog(member_.applied_index() + 1)) return false;
+  const consensus::Throttle& throttle = own_.raft->throttle();
+  return throttle.next_bytes() == 0 ||
+         (throttle.MemoryBytes() < full_->overdraft_bytes &&
+          !own_.overview->facts().Of(own_.identity.member_id).is_behind);
+}
+
+void DiskGuard::Refuse(absl::AnyInvocable<void(absl::Status)> done) {
+  auto answer = [this, done = std::move(done)]() mutable {
+    done(member_.alarms().Active(apply::kAlarmNoSpace) ? base::ApiError(base::ErrorId::kNoSpace)
+                                                       : base::RetryElsewhere());
+  };
+  if (!MayRaiseAlarm()) return answer();
+  own_.no_space->Raise(/*cost=*/0, std::move(answer));
 }
 
 bool DiskGuard::IsLeftBehind(uint64_t member_id) const {
@@ -106,17 +119,21 @@ bool DiskGuard::IsLeftBehind(uint64_t member_id) const {
   return facts.disk_is_full && facts.is_behind && OthersHaveQuorum();
 }
 
-uint64_t DiskGuard::UpdateRecoveryBytes() {
+void DiskGuard::UpdateGrants() {
   const mvcc::Store& store = member_.store();
   const uint64_t record_bytes = kDiskBytesPerRecord * store.records();
+  const uint64_t live_bytes = member_.backend().SizeInUseBytes();
   // A delete writes each key, and the cleanup copies it. Keys may be compressed on the disk.
-  const uint64_t key_bytes = std::min(store.stats().key_bytes, member_.backend().SizeInUseBytes());
-  const uint64_t wanted = kRecoveryBytesMin + 2 * key_bytes + record_bytes;
+  const uint64_t key_bytes = std::min(store.stats().key_bytes, live_bytes);
   const uint64_t data = store.UsageOf({}).all_bytes() + record_bytes;
-  const bool has_plenty = own_.host.database_free_bytes() >= 2 * wanted;
-  least_data_bytes_ = has_plenty ? data : std::min(least_data_bytes_, data);
-  // If other files have taken that space, puts go on as long as the data hardly grows.
-  return std::min(wanted, kDiskBytesPerPutByte * (data - least_data_bytes_));
+  least_data_bytes_ = std::min(least_data_bytes_, data);
+  const auto& free = own_.host.database_free_bytes;
+  database_ =
+      base::DivideDisk(free ? free() : UINT64_MAX, {.delete_bytes = 2 * key_bytes + record_bytes,
+                                                    .grown_bytes = data - least_data_bytes_,
+                                                    .live_bytes = live_bytes});
+  if (database_.has_plenty) least_data_bytes_ = data;
+  fuller_ = base::DivideDisk(FreeBytes());
 }
 
 uint64_t DiskGuard::UnflushedBytes() const {
@@ -145,15 +162,18 @@ void DiskGuard::UpdateFull(uint64_t capacity_bytes) {
     full_.reset();
     ETCDD_LOG(kInfo, "the disk has free space again", {{"free-bytes", FreeBytes()}});
   }
+  // On an exhausted disk etcd exits, and its clients move at once.
+  const bool may_wait = FreeBytes() >= base::kDiskBytesToStart ||
+                        !own_.overview->facts().is_known() || !OthersHaveQuorum();
   if (capacity_bytes >= needed) {
     short_since_ = absl::InfiniteDuration();
   } else if (short_since_ == absl::InfiniteDuration()) {
     short_since_ = now;
     own_.host.background->Post(
         [purge = own_.host.purge_files, seq = own_.raft->first_segment_seq()] { purge(seq); });
-  } else if (now - short_since_ >= kSpaceAwaited) {
-    // On a disk without a free byte, the WAL still has what it has preallocated.
-    full_ = Full{needed, std::max(FreeBytes() / 3, kDiskReserveBytes / 2)};
+  } else if (now - short_since_ >= kSpaceAwaited || !may_wait) {
+    full_ = Full{needed, fuller_.overdraft_bytes};
+    tried_term_ = 0;
     ETCDD_LOG(kWarn, "the disk is full; this member refuses puts until it has free space",
               {{"error", DescribeDisk()}});
   }
@@ -176,34 +196,37 @@ uint64_t DiskGuard::MakeSpace(uint64_t capacity_bytes) {
 uint64_t DiskGuard::RefusePuts(Full& full) {
   consensus::Throttle& throttle = own_.raft->throttle();
   if (std::exchange(full.uses_overdraft, false)) full.overdraft_bytes = throttle.allowed_bytes();
+  if (member_.is_leader() && OthersHaveQuorum()) HandOver();
   for (const uint64_t id : throttle.TakeOwn()) {
-    apply::ApplyResult refusal;
-    refusal.status = base::ApiError(base::ErrorId::kNoSpace);
-    own_.proposals->Finish(id, std::move(refusal), member_.clock().Monotonic());
+    Refuse([this, id](absl::Status status) {
+      apply::ApplyResult refusal;
+      refusal.status = std::move(status);
+      own_.proposals->Finish(id, std::move(refusal), member_.clock().Monotonic());
+    });
   }
-  const bool had_quorum = std::exchange(full.others_had_quorum, OthersHaveQuorum());
-  if (full.others_had_quorum && !had_quorum && full.transfer == Full::Transfer::kTried) {
-    full.transfer = Full::Transfer::kNotTried;
-  }
-  if (!member_.is_leader()) {
-    // The alarm is of no use while this member cannot store the entries before it.
-    const bool is_behind =
-        throttle.next_bytes() > 0 || own_.raft->IsBacklog(member_.applied_index() + 1);
-    if (NeedsAlarm() && !is_behind) own_.no_space->Raise(/*cost=*/0, [] {});
-    // The others may be full a moment later, and the delete that follows must reach this member.
-    full.uses_overdraft = NeedsAlarm() || FreeBytes() > kRecoveryBytesMin / 2;
-  } else if (full.transfer == Full::Transfer::kNotTried) {
-    // Only once until the others have space again, since all disks may be full.
-    full.transfer = Full::Transfer::kRunning;
-    own_.leadership->HandOver(lifetime_.Guard([this] {
-      if (full_.has_value()) full_->transfer = Full::Transfer::kTried;
-    }));
-  } else if (full.transfer == Full::Transfer::kTried) {
-    own_.no_space->Raise(/*cost=*/0, [] {});
+  if (MayRaiseAlarm()) own_.no_space->Raise(/*cost=*/0, [] {});
+  if (member_.is_leader()) {
     // Only the log can tell another member that its put is refused.
     full.uses_overdraft = member_.alarms().Active(apply::kAlarmNoSpace);
+  } else {
+    // A member that is not needed follows too, since a delete may come soon. But first the overview
+    // must show who else is full. Otherwise the cluster may commit new puts with this overdraft,
+    // and leave none of it for the alarm.
+    const bool knows_others = member_.clock().Monotonic() - short_since_ >
+                              2 * kSpaceAwaited + own_.options.timeouts().Question();
+    full.uses_overdraft = NeedsAlarm() || (knows_others && fuller_.follows_when_full);
   }
   return full.uses_overdraft ? full.overdraft_bytes : 0;
+}
+
+void DiskGuard::HandOver() {
+  if (member_.clock().Monotonic() < next_transfer_at_) return;
+  next_transfer_at_ = absl::InfiniteDuration();
+  own_.leadership->HandOver(lifetime_.Guard([this, term = member_.raft_term()] {
+    tried_term_ = term;
+    // The successor may be full too, which the next round of the overview shows.
+    next_transfer_at_ = member_.clock().Monotonic() + own_.options.timeouts().Question();
+  }));
 }
 
 void DiskGuard::NoteSlowdown() {

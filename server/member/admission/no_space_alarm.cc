@@ -35,16 +35,14 @@ void NoSpaceAlarm::Raise(int64_t cost, base::Task then) {
     refused_cost_ = cost;
     refused_at_ = parts_.clock->Monotonic();
   }
-  if (parts_.alarms->Active(apply::kAlarmNoSpace) || raising_ || parts_.member->stopped()) {
-    return then();
-  }
-  raising_ = true;
+  if (parts_.alarms->Active(apply::kAlarmNoSpace) || parts_.member->stopped()) return then();
+  raising_.push_back(std::move(then));
+  if (raising_.size() > 1) return;
   parts_.member->Propose(
       apply::RequestKind::kAlarm,
       NoSpaceRequest(etcdserverpb::AlarmRequest::ACTIVATE, parts_.cluster->local_member_id()),
-      [this, then = std::move(then)](const absl::Status&, const base::Reply&) mutable {
-        raising_ = false;
-        then();
+      [this](const absl::Status&, const base::Reply&) {
+        for (base::Task& task : std::exchange(raising_, {})) task();
       },
       Proposer::kMemberItself);
 }

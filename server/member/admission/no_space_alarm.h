@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "absl/time/time.h"
 #include "mvcc/store/store.h"
@@ -52,7 +53,7 @@ class NoSpaceAlarm {
   explicit NoSpaceAlarm(const Parts& parts) : parts_(parts) {}
 
   // `cost`: of the request that the quota has refused, or 0. `then` runs once the alarm is in
-  // force, or at once if it is, or is on its way.
+  // force, or its proposal has failed.
   void Raise(int64_t cost, base::Task then);
   // Called now and then.
   void OnTick();
@@ -74,8 +75,8 @@ class NoSpaceAlarm {
   void End(const apply::Alarm& alarm);
 
   const Parts parts_;
-  bool raising_ = false;
-  bool is_exceeded_ = false;  // OnQuotaExceeded, until it is checked
+  std::vector<base::Task> raising_;  // wait for the proposal of the alarm
+  bool is_exceeded_ = false;         // OnQuotaExceeded, until it is checked
   bool checking_ = false;
   bool changing_ = false;  // OnTick's read or proposal is under way
   int64_t refused_cost_ = 0;

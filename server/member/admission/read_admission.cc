@@ -15,15 +15,26 @@ using Turn = base::MemoryQueue::Turn;
 constexpr size_t kSizes = 5;
 // Short reads keep the readers busy with so many bytes, and long ones with busy_reads_.
 constexpr uint64_t kBusyBytes = 16 << 20;
+// So many replies, with kBusyBytes in all, keep a connection busy while the next ones are built.
+constexpr int kBusyReplies = 2;
+// A read does not wait for replies that are more than so many times as long.
+constexpr uint64_t kAwaitedLengthRatio = 4;
+// Nor for a reply that has stalled so long: its client may want to read a later one first.
+constexpr absl::Duration kStalledReplyTime = absl::Seconds(1);
 // One slow client does not hold up the next backup. One thread reads for all, so more gain nothing.
 constexpr uint64_t kBackupsMin = 2;
 constexpr uint64_t kBackupsMax = 8;
 
 }  // namespace
 
-ReadAdmission::ReadAdmission(base::Strand* strand, base::ClientMemory* clients,
-                             const MemoryBudget* budget, int processors)
-    : strand_(strand), clients_(clients), budget_(budget), busy_reads_(Positive(processors + 2)) {
+ReadAdmission::ReadAdmission(base::Strand* strand, const base::Clock* clock,
+                             base::ClientMemory* clients, const MemoryBudget* budget,
+                             int processors)
+    : strand_(strand),
+      clock_(clock),
+      clients_(clients),
+      budget_(budget),
+      busy_reads_(Positive(processors + 2)) {
   while (lanes_.size() < 2 * kSizes) lanes_.emplace_back(&running_);
 }
 
@@ -86,6 +97,20 @@ void ReadAdmission::Ask(base::MemoryOwner* owner, uint64_t bytes,
   LetIn();
 }
 
+bool ReadAdmission::IsConnectionBusy(const base::MemoryQueue::Waiter& read) const {
+  if (read.owner == nullptr || read.bytes <= kSmallReadBytes) return false;
+  const absl::Duration now = clock_->Monotonic();
+  int replies = 0;
+  uint64_t bytes = 0;
+  for (const auto& [stream, reply] : read.owner->long_replies) {
+    if (reply.unsent_bytes > kAwaitedLengthRatio * read.bytes) continue;
+    if (now - reply.changed_at >= kStalledReplyTime) continue;
+    bytes += reply.unsent_bytes;
+    if (++replies >= kBusyReplies && bytes >= kBusyBytes) return true;
+  }
+  return false;
+}
+
 Turn ReadAdmission::Decide(size_t lane, base::MemoryQueue::Waiter& read) {
   read.bytes = std::min(read.bytes, reply_bytes_max());
   // The readers serve first come, first served. So only a few reads of a lane wait there.
@@ -95,9 +120,12 @@ Turn ReadAdmission::Decide(size_t lane, base::MemoryQueue::Waiter& read) {
   const uint64_t room = RoomInPool(read.owner.get());
   if (lane % 2 == 1) {
     // Long guesses that do not fit would take all the room for nothing.
-    if (read.bytes > Room(read.owner.get())) read.bytes = std::min(room, kSmallReadBytes);
+    if (read.bytes > Room(read.owner.get()) || IsConnectionBusy(read)) {
+      read.bytes = std::min(room, kSmallReadBytes);
+    }
     return Turn::kGrant;
   }
+  if (IsConnectionBusy(read)) return Turn::kSkipOwner;
   if (read.bytes > room) {
     const int64_t own = read.owner != nullptr ? read.owner->bytes[base::kTransient] : 0;
     clients_->reads_wait |= Positive(own) < read.bytes / 4;

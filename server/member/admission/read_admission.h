@@ -8,6 +8,9 @@
 // take turns. An owner that still holds earlier replies is skipped. One that holds little keeps its
 // place, and the others leave it the memory that it waits for.
 //
+// However much memory is free, a long read also waits while its connection is busy sending a few
+// replies of about its size. Built earlier, it would not arrive earlier.
+//
 // Confined to the loop. A Permit must be destroyed on the loop too, but may outlive this object.
 
 #include <cstddef>
@@ -17,6 +20,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/base/client_memory.h"
+#include "server/base/clock.h"
 #include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/os/memory/memory_budget.h"
@@ -41,8 +45,8 @@ class ReadAdmission {
   enum class Length { kKnown, kGuessed };
 
   // The pointers must outlive this object. `processors`: those that the readers may use.
-  ReadAdmission(base::Strand* strand, base::ClientMemory* clients, const MemoryBudget* budget,
-                int processors = 2);
+  ReadAdmission(base::Strand* strand, const base::Clock* clock, base::ClientMemory* clients,
+                const MemoryBudget* budget, int processors = 2);
   ~ReadAdmission() { clients_->reads_wait = false; }
 
   // Calls `on_permit` now or later. It gets an error if `bytes` exceeds reply_bytes_max, or if the
@@ -82,9 +86,11 @@ class ReadAdmission {
  private:
   uint64_t RoomInPool(const base::MemoryOwner* owner) const;
   uint64_t RoomBesideCaches() const;
+  bool IsConnectionBusy(const base::MemoryQueue::Waiter& read) const;
   base::MemoryQueue::Turn Decide(size_t lane, base::MemoryQueue::Waiter& read);
 
   base::Strand* const strand_;
+  const base::Clock* const clock_;
   base::ClientMemory* const clients_;
   const MemoryBudget* const budget_;
   const uint64_t busy_reads_;  // one for each processor, and two that are ready to follow

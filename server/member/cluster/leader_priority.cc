@@ -16,7 +16,7 @@ constexpr uint32_t kWaitDoublingsMax = 8;
 constexpr absl::Duration kResignationCountsFor = absl::Hours(24);
 
 bool HasFaultForLeading(const MemberFacts& member) {
-  return member.has_corruption_alarm || member.certificate_is_expired || member.disk_is_stalled ||
+  return member.has_corruption_alarm || member.certificate_is_expired || member.cannot_serve ||
          member.key_memory_is_full || member.disk_is_slow || member.is_behind;
 }
 

@@ -42,10 +42,12 @@ void Leadership::OnTick() {
 }
 
 void Leadership::OnLeader(uint64_t leader) {
-  leader_ = leader;
+  const uint64_t former = std::exchange(leader_, leader);
   last_answers_.clear();
   const uint64_t term = parts_.member->raft_term();
-  deposed_ = std::exchange(leader_term_, term) < term;
+  const bool is_gone = former != raft::kNoNode && former != parts_.cluster->local_member_id() &&
+                       !Reaches(former) && ReachesMajority();
+  deposed_ = std::exchange(leader_term_, term) < term || is_gone;
   stall_watch_ = StallWatch(options_.election_timeout / 2);
   FinishMoves();
   const absl::Duration now = parts_.clock->Monotonic();
@@ -76,6 +78,10 @@ bool Leadership::Reaches(uint64_t member) const {
 bool Leadership::ExpectsLeader() const {
   if (leader_ != raft::kNoNode) return true;
   return deposed_ && parts_.clock->Monotonic() - vacant_since_ < options_.election_timeout;
+}
+
+bool Leadership::LacksLeader() const {
+  return IsCutOff() || parts_.clock->Monotonic() - vacant_since_ >= options_.election_timeout;
 }
 
 bool Leadership::VacancyIsLong() const {
@@ -201,7 +207,7 @@ uint64_t Leadership::Successor(uint64_t failed) const {
   uint64_t best = 0;
   // A failing storage leaves one try, and the preferred site may share it.
   const bool uses_priorities = !parts_.member->stopped() && StorageKeepsUp();
-  std::tuple<bool, uint64_t, uint64_t, absl::Duration> best_rank;
+  std::tuple<bool, bool, uint64_t, uint64_t, absl::Duration> best_rank;
   const absl::Duration lately = parts_.clock->Monotonic() - options_.election_timeout / 3;
   for (const raft::PeerStatus& peer : status.peers) {
     if (peer.id == status.id || peer.learner || !Reaches(peer.id)) continue;
@@ -209,6 +215,7 @@ uint64_t Leadership::Successor(uint64_t failed) const {
         parts_.network->ActiveSince(peer.id).value_or(absl::InfiniteDuration());
     const auto answer = last_answers_.find(peer.id);
     const std::tuple rank(answer != last_answers_.end() && answer->second.at >= lately,
+                          parts_.can_serve(peer.id),
                           uses_priorities && peer.id != failed ? parts_.rank(peer.id) : 0,
                           std::min(peer.match, status.hard_state.commit), -since);
     if (best != 0 && rank <= best_rank) continue;

@@ -48,6 +48,8 @@ class Leadership {
     std::function<absl::Duration()> storage_wait;
     // As LeaderPriority::RankOf.
     std::function<uint64_t(uint64_t id)> rank = [](uint64_t) { return 0U; };
+    // As the member last reported.
+    std::function<bool(uint64_t id)> can_serve = [](uint64_t) { return true; };
   };
   struct Options {
     absl::Duration election_timeout;
@@ -64,13 +66,15 @@ class Leadership {
 
   uint64_t leader() const { return leader_; }  // raft::kNoNode: there is none
   // There is a leader, or its successor is being elected: the term has risen under it, as in a
-  // transfer, less than an election timeout ago.
+  // transfer, or its process has ended, less than an election timeout ago.
   bool ExpectsLeader() const;
   // There has been no leader for longer than an election takes.
   bool VacancyIsLong() const;
   // There is no leader, and too few voters are connected to elect one.
   bool IsCutOff() const { return leader_ == raft::kNoNode && !ReachesMajority(); }
-  // Requests that need a leader do not wait for one.
+  // It is cut off, or the first try of an election has brought no leader.
+  bool LacksLeader() const;
+  // No leader is to be expected.
   bool LacksMajority() const { return VacancyIsLong() && !ReachesMajority(); }
   // Raft follows another leader, or none.
   void OnLeader(uint64_t leader);
@@ -119,8 +123,8 @@ class Leadership {
   void FinishHandOver(absl::AnyInvocable<void()> done);
   void FinishGivingUp();
   // Another voter that is reachable; 0: there is none. Best is one that answers heartbeats, then
-  // one with a higher priority, then one that has all committed entries, then the one that has been
-  // connected longest. The priority of `failed` does not count.
+  // one that can serve, then one with a higher priority, then one that has all committed entries,
+  // then the one that has been connected longest. The priority of `failed` does not count.
   uint64_t Successor(uint64_t failed = raft::kNoNode) const;
   void WatchWal();
   void WatchStorage();
@@ -132,7 +136,7 @@ class Leadership {
   const Options options_;
   uint64_t leader_ = raft::kNoNode;
   uint64_t leader_term_ = 0;  // of the last leader
-  bool deposed_ = false;      // a later term has ended its leadership
+  bool deposed_ = false;      // a later term or its exit has ended its leadership
   absl::Duration elected_at_ = -absl::InfiniteDuration();
   absl::Duration vacant_since_ = absl::InfiniteDuration();  // infinite: there is a leader
   absl::Duration vacancy_line_due_;                         // while there is no leader

@@ -17,7 +17,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "absl/types/span.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "raft/conf_change.h"
 #include "server/base/clock.h"
 #include "server/base/lifetime.h"

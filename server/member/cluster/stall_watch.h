@@ -5,7 +5,7 @@
 // It follows one fresh entry at a time. The disk stalls when the others have committed that entry
 // or a later one without the leader, and the leader has needed several times as long and still
 // lacks it. Where all disks are slow the others take long as well, so the leadership does not go
-// round.
+// round. Where all disks jitter the others may be fast by chance, so their usual time counts too.
 
 #include <algorithm>
 #include <cstdint>
@@ -34,22 +34,30 @@ class StallWatch {
   std::optional<absl::Duration> Check(const Log& log, absl::Duration now) {
     if (log.last != newest_.index) newest_ = {log.last, now};
     if (log.synced >= followed_.index) {
+      const absl::Duration own = is_following_ ? now - followed_.seen_at : absl::ZeroDuration();
+      const absl::Duration took = std::min({others_took_, own, wait_min_});
+      others_usual_ += (took - others_usual_) / (took > others_usual_ ? 2 : kEntriesInUsualTime);
       followed_ = newest_;
       timed_ = newest_;
       others_took_ = absl::InfiniteDuration();
     }
-    if (log.synced >= followed_.index) return std::nullopt;
+    is_following_ = log.synced < followed_.index;
+    if (!is_following_) return std::nullopt;
     // The first entry may have waited for a member that was away, so later ones are timed too.
     if (log.committed >= timed_.index) {
       others_took_ = std::min(others_took_, now - timed_.seen_at);
       timed_ = newest_;
     }
     const absl::Duration waited = now - followed_.seen_at;
-    if (waited < wait_min_ || waited < kStallFactor * others_took_) return std::nullopt;
+    const absl::Duration others = std::max(others_took_, others_usual_);
+    if (waited < wait_min_ || waited < kStallFactor * others) return std::nullopt;
     return waited;
   }
 
  private:
+  // The usual time rises sooner than it falls: a needless transfer delays every client.
+  static constexpr int kEntriesInUsualTime = 8;
+
   struct Seen {
     uint64_t index = 0;
     absl::Duration seen_at;
@@ -58,8 +66,10 @@ class StallWatch {
   absl::Duration wait_min_;
   Seen newest_;
   Seen followed_;
-  Seen timed_;                                             // `followed_` or a later entry
+  bool is_following_ = false;  // the leader lacked `followed_` at the last check
+  Seen timed_;                 // `followed_` or a later entry
   absl::Duration others_took_ = absl::InfiniteDuration();  // the least since `followed_`
+  absl::Duration others_usual_;                            // a recent mean; at most `wait_min_`
 };
 
 }  // namespace etcdd::server

@@ -3,17 +3,13 @@
 #include <utility>
 #include <vector>
 
-#include "server/apply/quota.h"
 #include "server/base/log.h"
-#include "server/member/admission/disk_guard.h"
-#include "server/member/admission/index_guard.h"
 #include "server/member/local_member.h"
-#include "server/member/memory_accounting.h"
 
 namespace etcdd::server {
 
-Standbys::Standbys(LocalMember* member, const DiskGuard* disk, const ClusterFacts* facts)
-    : member_(*member), disk_(*disk), facts_(*facts) {
+Standbys::Standbys(LocalMember* member, const ClusterFacts* facts)
+    : member_(*member), facts_(*facts) {
   if (!member_.options().standby) return;
   member_.metrics().registry.AddGaugeFamily("etcdd_standby_lag_seconds",
                                             "This standby has every write that is older than this.",
@@ -60,19 +56,6 @@ void Standbys::OnHashCompared(int64_t revision, bool differs) {
 }
 
 bool Standbys::is_corrupt() const { return differs_ && member_.is_standby(); }
-
-std::optional<std::string> Standbys::LackOfSpace() const {
-  // Under the alarm the voters refuse puts too, and clients need a member for their deletes.
-  if (!member_.is_standby() || member_.alarms().Active(apply::kAlarmNoSpace)) return std::nullopt;
-  if (disk_.is_full()) return "the disk of this standby is full";
-  if (!member_.quota().Available(apply::kPutCostBytes)) {
-    return "this standby has reached its --quota-backend-bytes";
-  }
-  if (member_.memory().index_guard().state() >= IndexGuard::State::kRefusingLeases) {
-    return "keys and leases fill the memory of this standby";
-  }
-  return std::nullopt;
-}
 
 absl::Duration Standbys::Lag() const {
   return member_.clock().Monotonic() - complete_until_.value_or(-absl::InfiniteDuration());

@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <optional>
 #include <set>
-#include <string>
 #include <vector>
 
 #include "absl/time/time.h"
@@ -21,13 +20,12 @@
 
 namespace etcdd::server {
 
-class DiskGuard;
 class LocalMember;
 
 class Standbys {
  public:
-  // All three outlive this object. `facts` are those of the last round.
-  Standbys(LocalMember* member, const DiskGuard* disk, const ClusterFacts* facts);
+  // Both outlive this object. `facts` are those of the last round.
+  Standbys(LocalMember* member, const ClusterFacts* facts);
 
   void OnTick();
   // The learners that were standbys when they last answered this process.
@@ -38,9 +36,6 @@ class Standbys {
   // comparison at the highest revision counts.
   void OnHashCompared(int64_t revision, bool differs);
   bool is_corrupt() const;
-  // Why this standby refuses puts that the voters may take; nullopt if it does not. It raises no
-  // alarm, so only its readiness can turn clients away.
-  std::optional<std::string> LackOfSpace() const;
 
  private:
   // Infinite until it has caught up once.
@@ -48,7 +43,6 @@ class Standbys {
   void MeasureLag();
 
   LocalMember& member_;
-  const DiskGuard& disk_;
   const ClusterFacts& facts_;
   std::set<uint64_t> ids_;
   std::optional<absl::Duration> complete_until_;

@@ -10,7 +10,6 @@ namespace etcdd::server {
 
 void LeaseForwarder::Ask(Question question, Done done) {
   if (parts_.member->stopped()) return done(base::ApiError(base::ErrorId::kStopped));
-  if (parts_.lacks_majority()) return done(base::ApiError(base::ErrorId::kNoLeader));
   const absl::Duration now = parts_.clock->Monotonic();
   const uint64_t number = ++last_number_;
   pending_.emplace(number, std::make_shared<Pending>(Pending{std::move(question), std::move(done),
@@ -76,11 +75,10 @@ void LeaseForwarder::SweepAfter(absl::Duration delay) {
 void LeaseForwarder::Sweep() {
   sweep_timer_ = 0;
   const absl::Duration now = parts_.clock->Monotonic();
-  const bool is_hopeless = parts_.lacks_majority();
   const uint64_t last = last_number_;
   for (auto next = pending_.begin(); next != pending_.end() && next->first <= last;) {
     const uint64_t number = next->first;
-    if (is_hopeless || next->second->deadline <= now) {
+    if (next->second->deadline <= now) {
       Finish(number,
              base::ApiError(leader_ == 0 ? base::ErrorId::kNoLeader : base::ErrorId::kTimeout));
     } else if (!next->second->on_its_way) {

@@ -35,8 +35,8 @@ class LeaseForwarder {
   LeaseForwarder(const LeaseParts& parts, const LeaseOptions& options)
       : parts_(parts), options_(options) {}
 
-  // Errors: kAuthOldRevision; kStopped; kNoLeader once this member lacks a majority; kTimeout or
-  // kNoLeader after a request timeout, or two if the leader changes.
+  // Errors: kAuthOldRevision; kStopped; kTimeout or kNoLeader after a request timeout, or two if
+  // the leader changes.
   void Ask(Question question, Done done);
   // 0: there is none.
   void OnLeader(uint64_t leader);

@@ -43,7 +43,6 @@ struct LeaseParts {
   const membership::Cluster* cluster = nullptr;
   const Network* network = nullptr;
   std::function<LogProgress()> progress;
-  std::function<bool()> lacks_majority;                    // Leadership::LacksMajority
   std::function<void(LinearizableReader::Ready)> confirm;  // LinearizableReader::ConfirmLeader
 };
 

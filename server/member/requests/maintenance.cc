@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "mvcc/backend/backend.h"
+
 namespace etcdd::server {
 
 ProposalId Maintenance::Compact(std::string_view body, Done done, const auth::AuthInfo& who) {

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/backend.h"
 #include "raft/describe.h"
 #include "server/apply/auth_requests.h"
 #include "server/apply/disputed.h"
@@ -261,7 +262,7 @@ ApplyLoop::Step ApplyLoop::ApplyRequest(const apply::InternalRequest& request,
     effects_.other_member_started = true;
   }
   effects_.exceeds_quota |= result.raise_no_space && !awaited;
-  if (!awaited && IsDataWrite(request.kind)) effects_.others_bytes += entry.data.size();
+  if (IsDataWrite(request.kind)) effects_.write_ids.push_back(request.id);
   if (!awaited) return Step::kApplied;
   // An answer that is not complete may hold all that it was allowed to.
   const uint64_t held = result.read_reply ? room_for_results_ : result.reply.size();
@@ -404,7 +405,8 @@ void ApplyLoop::Commit(absl::Span<const raft::Entry> entries) {
   if (effects_.changes_auth) TellAuthChanged();
   parts_.host->OnCommitted(effects_, now);
   effects_.results.clear();
-  effects_ = {.results = std::move(effects_.results)};
+  effects_.write_ids.clear();
+  effects_ = {.results = std::move(effects_.results), .write_ids = std::move(effects_.write_ids)};
   TellStreams();
 }
 

@@ -37,7 +37,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "absl/types/span.h"
-#include "mvcc/backend/backend.h"
+#include "mvcc/backend/view.h"
 #include "raft/types.h"
 #include "server/apply/applier.h"
 #include "server/base/clock.h"
@@ -74,7 +74,8 @@ class ApplyLoop {
     bool other_member_started = false;
     bool exceeds_quota = false;  // by a put for which no client of this member waits
     uint64_t bytes = 0;          // of memory, about
-    uint64_t others_bytes = 0;   // of data writes for which no client of this member waits
+    // The data writes of all members, in the order of the log.
+    std::vector<uint64_t> write_ids = {};
   };
 
   // The member around it.

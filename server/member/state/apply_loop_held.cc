@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "mvcc/backend/backend.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/member/state/apply_loop.h"

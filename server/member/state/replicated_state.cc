@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "mvcc/backend/backend.h"
 #include "mvcc/backend/buckets.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"

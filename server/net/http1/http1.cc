@@ -77,4 +77,8 @@ std::string_view FindHeader(const Http1Headers& headers, std::string_view name) 
   return {};
 }
 
+std::string HttpDate(absl::Time now) {
+  return absl::FormatTime("%a, %d %b %Y %H:%M:%S GMT", now, absl::UTCTimeZone());
+}
+
 }  // namespace etcdd::net

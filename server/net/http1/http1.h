@@ -46,6 +46,8 @@ struct Http1Request {
 bool IsRequestTarget(std::string_view target);
 // Whether it may be the value of a Host field.
 bool IsHostField(std::string_view host);
+// The value of an answer's Date field.
+std::string HttpDate(absl::Time now);
 
 struct Http1Response {
   int status = 200;
@@ -83,6 +85,12 @@ class Http1Exchange {
   virtual ~Http1Exchange() = default;
   virtual const Http1Request& request() const = 0;
   virtual void Respond(Http1Response response) = 0;
+  // Instead of an answer. Some clients try another server only after their connection has failed.
+  virtual void Disconnect() {
+    Http1Response unavailable;
+    unavailable.status = 503;
+    Respond(std::move(unavailable));
+  }
   // The answer comes when another client acts, as for a lock. A half-close cancels such a request.
   virtual void SetWaitsForOthers() {}
   // Sends status and header of an answer whose body follows in chunks (`body` is ignored).

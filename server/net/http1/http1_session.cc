@@ -29,10 +29,6 @@ std::string_view TakeHost(std::string_view* target) {
 
 }  // namespace
 
-std::string HttpDate(absl::Time now) {
-  return absl::FormatTime("%a, %d %b %Y %H:%M:%S GMT", now, absl::UTCTimeZone());
-}
-
 class Http1Session::Exchange final : public Http1Exchange {
  public:
   Exchange(Http1Session* session, Http1Request request)
@@ -45,6 +41,12 @@ class Http1Session::Exchange final : public Http1Exchange {
     session_->SkipBody();
     session_->SendHead(response, false);
     if (!session_->head_only_) session_->AppendText(std::move(response.body));
+    Done();
+  }
+
+  void Disconnect() override {
+    if (session_ == nullptr || started_) return;
+    session_->closing_ = true;
     Done();
   }
 

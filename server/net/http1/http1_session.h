@@ -40,9 +40,6 @@ inline size_t Http1QueueBytesHigh(const base::ClientMemory& memory) {
   return memory.HasTooMuchUnread() ? 0 : kHttp1QueueBytesHigh;
 }
 
-// The value of an answer's Date field.
-std::string HttpDate(absl::Time now);
-
 class Http1Session final : public ProtocolSession, private TurnHook {
  public:
   // All must outlive the session.

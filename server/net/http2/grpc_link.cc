@@ -90,6 +90,7 @@ struct GrpcLink::Request {
   size_t output_sent = 0;
   std::string_view tail;  // follows the output
   bool send_closed = false;
+  bool has_left = false;  // nghttp2 has asked for a part of its body
 
   // From it.
   MessageReader reader;
@@ -152,6 +153,7 @@ struct GrpcLink::Callbacks {
   static ssize_t Read(nghttp2_session*, int32_t, uint8_t* out, size_t capacity, uint32_t* flags,
                       nghttp2_data_source* source, void*) {
     auto* const request = static_cast<Request*>(source->ptr);
+    request->has_left = true;
     char* const into = reinterpret_cast<char*>(out);
     const size_t of_output = request->output.copy(into, capacity, request->output_sent);
     request->output_sent += of_output;
@@ -388,7 +390,9 @@ void GrpcLink::Fail(const absl::Status& why) {
   // Handlers may begin other requests, elsewhere.
   auto requests = std::exchange(requests_, {});
   last_found_ = nullptr;
-  for (const auto& [id, request] : requests) EndRequest(request.get(), {why, false, true});
+  for (const auto& [id, request] : requests) {
+    EndRequest(request.get(), {why, /*untouched=*/!request->has_left, /*lost=*/true});
+  }
   owner_->OnLinkClosing(this, why, true);
 }
 

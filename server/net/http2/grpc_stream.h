@@ -146,6 +146,7 @@ class GrpcStream {
   size_t queued() const { return queue_.size(); }
   // Moves the first `count` queued bytes to `out`.
   virtual void Take(size_t count, OutputBuffer* out) { queue_.Take(count, out); }
+  const RequestHead& head() const { return *head_; }
   bool unknown_encoding() const { return head_->encoding() == MessageEncoding::kUnknown; }
   // It holds a part of a request, or messages that wait.
   bool has_unfinished_input() const { return counted_assembling_ > 0; }
@@ -203,6 +204,7 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
   StreamCall() : GrpcStream(false) {}
 
   std::string_view method() const override { return head_->path(); }
+  bool is_grpc() const override { return true; }
   std::optional<std::string_view> metadata(std::string_view name) const override {
     return head_->Find(name);
   }

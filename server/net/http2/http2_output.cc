@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/base/retry_elsewhere.h"
 #include "server/net/http2/grpc_codec.h"
 #include "server/net/http2/http2_session.h"
 
@@ -13,6 +14,11 @@ namespace {
 
 // The largest frame any client takes (RFC 9113 section 6.5.2).
 constexpr size_t kSafeFrameBytes = 16384;
+
+bool IsRefused(GrpcStream& stream) {
+  return base::IsRetryElsewhere(stream.status()) && !stream.wire().headers_sent &&
+         stream.queued() == 0;
+}
 
 }  // namespace
 
@@ -35,7 +41,7 @@ void Http2Session::WantOutput() {
 
 void Http2Session::Produce(OutputBuffer* out) {
   flush_wanted_ = false;
-  if (failed_) return;
+  if (failed_ || withholds_greeting()) return;
   FinishDrain();
   unsent_answers_ = 0;
   // The refusals of a crowd make many long buffers at once, which the pool would keep for good.
@@ -181,9 +187,35 @@ void Http2Session::WritePageEnd(GrpcStream* stream) {
   CloseStream(stream);
 }
 
+void Http2Session::RefuseWithGoaway() {
+  const std::vector<std::shared_ptr<GrpcStream>> open = OpenStreams();
+  // Closed streams do not count: the client reads their ends before this frame.
+  int32_t last_taken = 0;
+  for (const auto& stream : open) {
+    if (!IsRefused(*stream)) last_taken = stream->id();
+  }
+  drain_ = DrainState::kFinal;
+  WriteGoaway(last_taken, NGHTTP2_NO_ERROR, {});
+  for (const auto& stream : open) {
+    if (!streams_.contains(stream->id()) || !IsRefused(*stream)) continue;
+    WriteReset(stream->id(), NGHTTP2_REFUSED_STREAM);
+    CloseStream(stream.get());
+  }
+}
+
 void Http2Session::WriteTrailers(GrpcStream* stream) {
   if (stream->page()) return WritePageEnd(stream);
-  if (!stream->wire().headers_sent) {
+  const bool is_go = !stream->status().ok() && stream->head().Find(base::kClientVersionKey);
+  // GOAWAY comes first, so that the client's retry cannot take this connection.
+  if (base::IsRetryElsewhere(stream->status()) &&
+      connections() != rpc::Dispatcher::Connections::kServe) {
+    if (!is_go && IsRefused(*stream)) return RefuseWithGoaway();
+    Drain();
+  }
+  // Older Go clients may take a second REFUSED_STREAM for the end of their watch.
+  if (IsRefused(*stream) && !(is_go && base::IsRepeatedByGoClient(stream->head().path()))) {
+    WriteReset(stream->id(), NGHTTP2_REFUSED_STREAM);
+  } else if (!stream->wire().headers_sent) {
     WriteTrailersOnly(stream->id(), stream->input_ended(), "200", stream->status(),
                       stream->unknown_encoding());
   } else {

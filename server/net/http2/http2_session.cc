@@ -12,6 +12,11 @@
 #include "server/net/http2/unary_call.h"
 
 namespace etcdd::net {
+namespace {
+
+constexpr int kGreetingChecks = 4;  // within rpc::kConnectionDelay
+
+}  // namespace
 
 Http2Session::Http2Session(const Http2Options* options, SessionHost* host, OutputPool* outputs,
                            InputThrottle* throttle, const Http1Options* http)
@@ -31,6 +36,7 @@ Http2Session::Http2Session(const Http2Options* options, SessionHost* host, Outpu
       last_input_(host->loop().now()),
       keepalive_timer_([this] { OnKeepaliveTimer(); }),
       replies_timer_([this] { OnRepliesTimer(); }) {
+  OnGreetingTimer();
   WriteSettings();
   WriteWindowUpdate(0, kConnectionWindowBytes - kWindowBytesDefault);
   if (options_->keepalive_interval > absl::ZeroDuration() &&
@@ -70,6 +76,7 @@ void Http2Session::OnConnectionLost() {
   failed_ = true;
   input_timer_.Cancel();
   window_timer_.Cancel();
+  greeting_timer_.Cancel();
   drain_timer_.Cancel();
   keepalive_timer_.Cancel();
   replies_timer_.Cancel();
@@ -286,6 +293,20 @@ size_t Http2Session::StreamQueueBytesHigh() const {
 }
 
 // --- Keepalive and the end -----------------------------------------------------------------------
+
+rpc::Dispatcher::Connections Http2Session::connections() const {
+  if (options_->dispatcher == nullptr) return rpc::Dispatcher::Connections::kServe;
+  return options_->dispatcher->connections();
+}
+
+void Http2Session::OnGreetingTimer() {
+  using enum rpc::Dispatcher::Connections;
+  const auto wanted = last_stream_ == 0 ? connections() : kServe;
+  if (wanted == kRefuse && greeting_checks_ > 0) return Fail();
+  if (wanted == kServe || greeting_checks_++ == kGreetingChecks) return WantOutput();
+  greeting_timer_.Schedule(&loop().timers(),
+                           loop().now() + rpc::kConnectionDelay / kGreetingChecks);
+}
 
 void Http2Session::OnKeepaliveTimer() {
   const absl::Duration now = loop().now();

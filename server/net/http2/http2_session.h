@@ -166,6 +166,11 @@ class Http2Session final : public ProtocolSession {
   bool CountBlockedOutput();
 
   // --- the connection
+  rpc::Dispatcher::Connections connections() const;
+  // gRPC clients use no connection before the server's SETTINGS. Probes and etcddutl send their
+  // request at once, and that ends the wait.
+  void OnGreetingTimer();
+  bool withholds_greeting() const { return greeting_timer_.scheduled() && last_stream_ == 0; }
   void OnKeepaliveTimer();
   // Looks now and then, while replies wait, whether the client takes them.
   void WatchReplies();
@@ -250,6 +255,9 @@ class Http2Session final : public ProtocolSession {
   // The client waits for a word before it sends the body.
   void WriteContinue(GrpcStream* stream);
   void WritePageEnd(GrpcStream* stream);
+  // Closes all streams that are sent to another member. gRPC's C library repeats only those that
+  // lie beyond a GOAWAY.
+  void RefuseWithGoaway();
   // The end of the reply; the stream is closed afterwards.
   void WriteTrailers(GrpcStream* stream);
   // Takes from the stream's queue what may leave now.
@@ -335,6 +343,8 @@ class Http2Session final : public ProtocolSession {
   bool client_left_ = false;  // GOAWAY: it opens no more streams
   DrainState drain_ = DrainState::kNo;
   Timer drain_timer_;
+  Timer greeting_timer_{[this] { OnGreetingTimer(); }};
+  int greeting_checks_ = 0;
   // Its other owners are the cancelled requests that still exist. They may outlive the session.
   const std::shared_ptr<void> cancel_token_ = std::make_shared<char>();
   double resets_left_ = kStreamResetBurst;

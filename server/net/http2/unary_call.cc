@@ -104,6 +104,9 @@ void UnaryCall::SetLongReply(size_t bytes) {
   if (closed() || bytes == long_reply_bytes_) return;
   session_->CountLongReplies(static_cast<int64_t>(bytes) - static_cast<int64_t>(long_reply_bytes_));
   long_reply_bytes_ = bytes;
+  auto& replies = session_->owner()->long_replies;
+  replies[id()] = {bytes, session_->loop().now()};
+  if (bytes == 0) replies.erase(id());
 }
 
 void UnaryCall::SetHeld(size_t request_bytes, size_t reply_bytes) {

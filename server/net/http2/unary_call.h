@@ -17,6 +17,7 @@ class UnaryCall final : public GrpcStream, public rpc::Call {
   UnaryCall() : GrpcStream(true) {}
 
   std::string_view method() const override { return head_->path(); }
+  bool is_grpc() const override { return true; }
   std::optional<std::string_view> metadata(std::string_view name) const override {
     return head_->Find(name);
   }

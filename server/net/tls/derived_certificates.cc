@@ -16,7 +16,7 @@
 namespace etcdd::net {
 namespace {
 
-constexpr size_t kEd25519KeyBytes = 32;
+constexpr size_t kEd25519SeedBytes = 32;
 constexpr size_t kFingerprintBytes = 8;
 // From 1950 to 9999-12-31T23:59:59Z, which means "no expiry" (RFC 5280, 4.1.2.5).
 constexpr absl::Time kValidFrom = absl::FromUnixSeconds(-631'152'000);
@@ -39,7 +39,7 @@ absl::StatusOr<KeyPtr> DeriveCaKey(std::string secret) {
       EVP_KDF_fetch(nullptr, "HKDF", nullptr));
   const std::unique_ptr<EVP_KDF_CTX, OpensslFree<EVP_KDF_CTX_free>> context(
       EVP_KDF_CTX_new(hkdf.get()));
-  std::array<unsigned char, kEd25519KeyBytes> seed = {};
+  std::array<unsigned char, kEd25519SeedBytes> seed = {};
   if (context == nullptr ||
       EVP_KDF_derive(context.get(), seed.data(), seed.size(), parameters) != 1) {
     return DerivationFailure("derive a key with HKDF");
@@ -82,7 +82,7 @@ absl::StatusOr<DerivedCertificates> DeriveCertificates(const std::vector<std::st
 
 absl::StatusOr<std::string> SecretFingerprint(const std::string& secret) {
   ETCDD_ASSIGN_OR_RETURN(const KeyPtr key, DeriveCaKey(secret));
-  std::array<unsigned char, kEd25519KeyBytes> bytes = {};
+  std::array<unsigned char, kEd25519SeedBytes> bytes = {};
   size_t size = bytes.size();
   if (EVP_PKEY_get_raw_public_key(key.get(), bytes.data(), &size) != 1) {
     return DerivationFailure("read the public key");

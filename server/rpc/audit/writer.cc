@@ -10,6 +10,7 @@
 #include "server/base/abseil.h"
 #include "server/base/disk/directories.h"
 #include "server/base/disk/files.h"
+#include "server/base/disk/write_again.h"
 #include "server/base/log.h"
 #include "server/base/log/log_rotation.h"
 #include "server/base/status_macros.h"
@@ -19,6 +20,8 @@ namespace {
 
 // A start reads so much of a file's end: a whole line, and a torn one behind it.
 constexpr uint64_t kEndBytes = 2 * kLineBytesMax;
+// A start writes so much of a file's end again, because the last sync before it may have failed.
+constexpr uint64_t kRewrittenBytes = 4 * kUnsyncedBytesMax;
 
 struct FileEnd {
   uint64_t whole_bytes = 0;  // of the file, up to its last line end
@@ -189,6 +192,7 @@ void Writer::LeaveFile() {
   const std::string_view text = text_;
   const size_t kept = text.substr(0, reached_).rfind('\n') + 1;
   if (file_->Size().value_or(0) > offset_ + kept) file_->Truncate(offset_ + kept).IgnoreError();
+  if (written_ < kept) base::WriteAgain(*file_, offset_, offset_ + kept).IgnoreError();
   file_->Sync().IgnoreError();
   synced_.Follow(text.substr(0, kept));
   std::string bodies;
@@ -206,6 +210,11 @@ absl::Status Writer::WriteText(bool sync) {
   if (text_.empty()) return absl::OkStatus();
   // After a failure nothing that was not synced counts as written.
   const size_t from = std::exchange(written_, 0);
+  if (from == 0) {
+    const uint64_t inherited = has_durable_name_ ? 0 : std::min(offset_, kRewrittenBytes);
+    const absl::Status again = base::WriteAgain(*file_, offset_ - inherited, offset_ + reached_);
+    if (!absl::IsDataLoss(again)) ETCDD_RETURN_IF_ERROR(again);  // a bad block stops no new line
+  }
   if (from < text_.size()) {
     const uint64_t at = offset_ + from;
     const absl::Status wrote = file_->WriteAt(at, std::string_view(text_).substr(from));

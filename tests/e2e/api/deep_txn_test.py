@@ -8,7 +8,7 @@ import api
 import deep_txn
 import logins
 from deep_txn import nested, put
-from gateway_test import b64, post
+from http_pages import b64, post
 from proxies import ProxyTest
 
 _LEVELS_MAX = 4999

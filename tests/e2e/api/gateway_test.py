@@ -1,6 +1,5 @@
 """The JSON gateway over real sockets, and the same requests answered by the installed etcd."""
 
-import base64
 import http.client
 import json
 import os
@@ -12,6 +11,7 @@ import unittest
 import curl
 import member
 from case import MemberTest
+from http_pages import b64, post
 
 # Fields that differ from member to member, or that are not in the API of etcd 3.4.
 MASKED = {"cluster_id", "member_id", "raft_term", "raftTerm", "dbSize", "dbSizeInUse", "raftIndex",
@@ -21,10 +21,6 @@ MASKED = {"cluster_id", "member_id", "raft_term", "raftTerm", "dbSize", "dbSizeI
 KEEPS_VERSION = {"kvs", "kv", "prev_kv", "prev_kvs"}
 # Fields that an older etcd does not have at all.
 NEWER = {"storageVersion", "dbSizeQuota", "downgradeInfo", "hash_revision"}
-
-
-def b64(text):
-    return base64.b64encode(text).decode()
 
 
 def masked(value, inside=None):
@@ -38,18 +34,6 @@ def masked(value, inside=None):
         hidden = hidden | {"ID"}
     return {key: "*" if key in hidden else masked(each, key)
             for key, each in value.items() if key not in NEWER}
-
-
-def post(m, path, body="", headers=None, method="POST"):
-    """(status, headers, body) of one request."""
-    connection = http.client.HTTPConnection("127.0.0.1", m.port, timeout=member.PATIENCE_SECONDS)
-    try:
-        text = body if isinstance(body, str) else json.dumps(body)
-        connection.request(method, path, text, headers or {})
-        response = connection.getresponse()
-        return response.status, response.headers, response.read().decode()
-    finally:
-        connection.close()
 
 
 class Chunked:

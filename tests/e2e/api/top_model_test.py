@@ -10,7 +10,7 @@ from google.protobuf import json_format
 import api
 import case
 import usage_case
-from top_test import Agent, post
+from top_clients import Agent, post
 
 PREFIXES = [b"/a/", b"/a/x/", b"/a/x/deep/", b"/b/y/", b"c/"]
 KEYS = [prefix + name for prefix in PREFIXES for name in (b"1", b"2")] + [b"plain"]

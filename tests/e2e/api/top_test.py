@@ -15,17 +15,7 @@ import backup_case
 import logins
 import member
 from proxies import ProxyTest
-
-
-class Agent(api.Client):
-    """A client whose user agent begins with its name."""
-
-    def __init__(self, endpoint, name):
-        self.name = name
-        super().__init__(endpoint)
-
-    def _open_channel(self, options):
-        return super()._open_channel([*options, ("grpc.primary_user_agent", self.name)])
+from top_clients import Agent, post
 
 
 def command(of, *flags):
@@ -36,13 +26,6 @@ def command(of, *flags):
 def run(of, *flags):
     return subprocess.run(command(of, "--once", *flags), capture_output=True, text=True,
                           check=False)
-
-
-def post(of, path, body, headers=None):
-    request = urllib.request.Request(f"http://{of.endpoint}{path}", json.dumps(body).encode(),
-                                     headers or {})
-    with urllib.request.urlopen(request, timeout=member.PATIENCE_SECONDS) as response:
-        return json.load(response)
 
 
 class TopTest(ProxyTest):

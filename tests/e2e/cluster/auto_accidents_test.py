@@ -4,10 +4,12 @@
 import json
 import os
 import shutil
+import signal
 import unittest
 
 import grpc
 
+import api
 from archive_case import backup_metric
 from auto_case import (AUTO, TOKEN, AutoCase, give_secret, kill, launch, page, side_by_side,
                        url_of, wipe)
@@ -88,7 +90,48 @@ class LeftoverTest(AccidentCase):
         self.assert_waits(moved.launch(), LEFTOVER)
         wipe(moved)
         self.await_ready(first.launch())
-        self.assert_gives_way(second, LEFTOVER)
+        first.signal(signal.SIGSTOP)
+        self.assert_waits(second.launch(), "does not say whether it holds another")
+        first.signal(signal.SIGCONT)
+        self.assert_waits(second, f"{first.name} holds another one")
+
+    def test_a_newcomer_that_runs_alone_stops_the_only_voter_only_while_it_has_writes(self):
+        m, newcomer, _ = self.planned(3)
+        self.run_alone(m, m.peer_url, writes=True)
+        newcomer.args += ["--initial-cluster-state=new",
+                          f"--initial-cluster={newcomer.name}={newcomer.peer_url}"]
+        self.await_ready(newcomer.launch())
+        self.await_condition(m.start(), "other_cluster")
+        self.ask(newcomer, lambda client: client.put(b"own", b"write"))
+        self.assert_waits(m, LEFTOVER)
+        newcomer.kill()
+        self.await_ready(m)
+
+    def test_a_failed_join_founds_no_cluster_without_its_flags(self):
+        _, m = self.planned(2, state="existing")
+        wipe(m)
+        self.assertEqual(m.run_to_end(), 1)
+        self.assertFalse(os.path.exists(m.data_dir))
+        os.makedirs(m.data_dir + "/lost+found")
+        self.assertEqual(m.run_to_end(), 1)
+        m.args += ["--initial-cluster-state=new", f"--initial-cluster={m.name}={m.peer_url}"]
+        self.assertEqual(m.run_to_end(), 1)
+        self.assertIn("has not reached its cluster", m.log_text())
+        self.assertEqual(utl("set-aside", "--data-dir", m.data_dir).returncode, 0)
+        self.await_ready(m.launch())
+        self.assertIn("stop the member first", utl("set-aside", "--data-dir", m.data_dir).stderr)
+
+    def test_set_aside_does_not_part_the_database_from_its_wal(self):
+        m, = self.planned(1)
+        wal = f"--wal-dir={m.scratch}/wal"
+        m.args.append(wal)
+        m.start()
+        self.eventually("owner", lambda: os.path.exists(f"{m.data_dir}/member/snap/etcdd.owner"))
+        m.terminate()
+        self.assertIn("as --wal-dir", utl("set-aside", "--data-dir", m.data_dir).stderr)
+        self.assertIn("no member", utl("set-aside", "--data-dir", m.data_dir + "x", wal).stderr)
+        self.assertEqual(utl("set-aside", "--data-dir", m.data_dir, wal).returncode, 0)
+        self.assertTrue(os.listdir(f"{m.data_dir}/member.replaced.1/wal"))
 
     def test_data_in_a_subdirectory_rules_out_founding(self):
         first, m = members = self.planned(2)
@@ -232,6 +275,13 @@ class MembersTest(AccidentCase):
         self.found([first])
         self.assert_waits(m.launch(), "a peer URL without it")
         self.assert_whole([first])
+
+    def test_a_join_needs_no_advertised_peer_url(self):
+        first, = self.found(self.planned(1, state="new"))
+        m, = self.newcomers(1, "--initial-cluster-state=existing",
+                            "--initial-advertise-peer-urls=" + OTHER_URL)
+        self.client(first).MemberAdd(api.message("MemberAddRequest")(peerURLs=[m.peer_url]))
+        self.assert_whole([first, m.launch()])
 
     def test_resize_finds_a_voter_through_a_learner(self):
         voter, = self.found(self.planned(1))

@@ -150,14 +150,6 @@ class AutoCase(DoctorCase):
         self.await_page(m, url + "/readyz", 503, reason, ca)
         self.assertEqual(page(url + "/livez", ca)[0], 200)
 
-    def assert_gives_way(self, m, reason):
-        """Starts a member that must wait because of a running peer. It asks only once, and takes
-        a peer that stalls for an election timeout to be gone. So this start gets a long one."""
-        m.args.append("--election-timeout=5000")
-        m.launch()
-        m.args.pop()
-        self.assert_waits(m, reason)
-
     def await_doctor_waits(self, m, *flags):
         """Repeats doctor: on a busy machine an answer can miss its two seconds."""
         return self.report_where(lambda report: names(report) == ["member_waits"], m, *flags)

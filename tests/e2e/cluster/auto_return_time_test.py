@@ -8,7 +8,7 @@ import unittest
 
 import api
 from auto_case import AUTO, AutoCase, page, wipe, with_metrics_url
-from counted_writes import CountedWrites
+from checked_writer import CheckedWriter
 
 BATCHES = 200
 VALUES_PER_BATCH = 50
@@ -32,8 +32,8 @@ class ReturnTimeTest(AutoCase):
         # A follower: the death of a leader fails the puts that are on their way to it.
         leader = self.leader_of(self.shop)
         m = next(one for one in members if one is not leader)
-        writes = CountedWrites([self.clients[one] for one in members if one is not m], 100)
-        self.addCleanup(writes.stop)
+        writer = self.enterContext(CheckedWriter.through(
+            [self.client(one, timeout_seconds=30) for one in members if one is not m], 100))
 
         wipe(m)
         metrics = with_metrics_url(m)
@@ -48,14 +48,15 @@ class ReturnTimeTest(AutoCase):
         self.eventually("its vote", ready)
         seconds = time.monotonic() - began
         self.assert_whole(members)
-        writes.stop()
+        writer.stop()
+        waits = [write.seconds for write in writer.acknowledged()]
         print(f"\n{self._testMethodName}: a voter again after {seconds:.1f} s at a load of "
-              f"{os.getloadavg()[0]:.1f}; {len(writes.seconds)} puts, the slowest "
-              f"{max(writes.seconds):.2f} s; {len(writes.failures)} failed")
-        self.assertEqual(writes.failures, [])
+              f"{os.getloadavg()[0]:.1f}; {len(waits)} puts, the slowest "
+              f"{max(waits):.2f} s; {len(writer.failures)} failed")
+        writer.check_no_failure()
         self.assertEqual([probe for probe in probes if probe[0] != 200], [])
         m.wait_for_log(m.ready)
-        self.assertEqual(writes.versions(self.clients[m]), [1] * len(writes.seconds))
+        writer.check(self.clients[m])
         self.same_hashes(members)
         self.assertLessEqual(seconds, SECONDS_MAX)
         return m.log_text()

@@ -105,6 +105,24 @@ class CommandTest(FailoverCase):
         self.assertIn("has failed over already", self.fail_over(stale))
         self.assert_refused(fresh, "the archive shows a newer cluster")
         self.assertIn("would become", self.fail_over(fresh, "--ignore-archive", "--dry-run"))
+        self.fail_over(fresh, "--ignore-archive")
+        self.assert_serves_alone(fresh.launch(), had + 1 + 2 * BUMP)
+
+    def test_a_removed_member_stays_out_until_the_operator_takes_the_failover_back(self):
+        voter, standby = members = self.found(self.site(1))
+        had = self.write(*members)
+        kill(*members)
+        self.fail_over(standby)
+        self.assert_serves_alone(standby.launch(), had + BUMP)
+        note = f"{voter.data_dir}/member/etcdd.damaged"
+        self.assert_waits(voter.launch(), note)
+        kill(*members)
+        self.assert_waits(voter.launch(), f"rm {note}")
+        voter.kill()
+        self.assert_refused(voter, "has removed it from its cluster")
+        self.assertEqual(utl("check", voter.data_dir).returncode, 0)
+        os.remove(note)
+        self.assertEqual(self.write(voter.launch()), had + 1)
 
     def test_of_two_stopped_members_that_have_failed_over_one_serves(self):
         voter, first, second = members = self.found(self.site(2))
@@ -157,7 +175,7 @@ class CommandTest(FailoverCase):
         self.assert_gives_up_beside_paused(standby, voter)
         self.assertEqual(self.write(voter), revision + 1)
 
-    def test_a_survivor_without_auto_fails_over_from_its_file_and_1_1_0_starts_on_it(self):
+    def test_a_survivor_without_auto_fails_over_from_its_file_and_releases_start_on_it(self):
         _, m = members = self.found(self.planned(2, state="new"))
         had = self.write(*members)
         kill(*members)
@@ -165,9 +183,21 @@ class CommandTest(FailoverCase):
                                           f"ETCD_LISTEN_PEER_URLS={m.peer_url}\n")
         done = utl("failover", "--env-file", settings, "--bump-revision=1000")
         self.assertEqual(done.returncode, 0, done)
-        for m.program in released.program("af3e69cc"), m.program:
+        for m.program in *map(released.program, released.since("af3e69cc")), m.program:
             self.assert_serves_alone(m.launch(), had + 1000)
             m.kill()
+
+    def test_without_auto_a_failed_over_member_does_not_restart_beside_a_second_one(self):
+        first, second = members = self.found(self.planned(2, state="new"))
+        self.write(*members)
+        for m in members:
+            kill(*members)
+            self.fail_over(m)
+            self.await_ready(m.launch())
+            m.terminate()
+        self.await_ready(second.launch())
+        first.args.append("--election-timeout=5000")  # a stalled peer would count as lost
+        self.assert_waits(first.launch(), "has gone on from the same past")
 
     def test_a_damaged_database_can_be_repaired_after_the_refusal(self):
         voter, m = members = self.found(self.site(1))
@@ -186,6 +216,7 @@ class CommandTest(FailoverCase):
         self.eventually("the repair", lambda: self.revision(m) == had)
         m.kill()
         self.fail_over(m)
+        voter.kill()  # it would join
         self.assert_serves_alone(m.launch(), had + BUMP)
 
 

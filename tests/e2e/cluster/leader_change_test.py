@@ -35,7 +35,7 @@ class LeaderChangeTest(LeaderCase):
 
     def test_a_killed_leader_is_replaced_at_once_and_no_write_fails(self):
         self.start()
-        self.write_through(self.others)
+        self.write_through(self.others, REQUIRE_LEADER)
         self.leader.kill()
         self.expect_each_write_once()
         for other in self.others:

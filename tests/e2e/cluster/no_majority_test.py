@@ -14,6 +14,7 @@ from case import ProcessesTest
 
 LETS_IN = "not ready without a leader; clients get only status, member list and probes"
 MemberListRequest = api.message("MemberListRequest")
+WANTS_REASON = [("etcdd-wants-reason", "true")]
 WATCH = api.WatchRequest(create_request={"key": b"k"})
 
 
@@ -33,7 +34,11 @@ class NoMajorityTest(ProcessesTest):
         for m in cluster.members:
             m.kill()
         cluster.members[0].launch().wait_for_log(LETS_IN)
-        return cluster.members[0], self.client(cluster.members[0])
+        return cluster.members[0], self.operator(cluster.members[0])
+
+    def operator(self, m):
+        """A client that asks for the cause of a refusal, as etcddutl does."""
+        return self.enterContext(api.Client(m.endpoint, metadata=WANTS_REASON))
 
     def assert_no_leader(self, call, *args, **fields):
         self.assert_code(grpc.StatusCode.UNAVAILABLE, "no leader", call, *args, **fields)
@@ -64,6 +69,24 @@ class NoMajorityTest(ProcessesTest):
         alone.wait_for_log(alone.ready)
         self.assertEqual((client.value(b"k"), client.value(b"refused")), (b"v", None))
 
+    def test_grpc_clients_use_another_endpoint(self):
+        alone, operator = self.restart_alone(self.started(3))
+        other = self.member().start()
+        channel = self.enterContext(grpc.insecure_channel(
+            f"ipv4:{alone.endpoint},{other.endpoint}",
+            [("grpc.lb_policy_name", "round_robin"), ("grpc.enable_http_proxy", 0)]))
+        put = channel.unary_unary("/etcdserverpb.KV/Put", api.PutRequest.SerializeToString)
+        status = channel.unary_unary("/etcdserverpb.Maintenance/Status")
+        for metadata in [], [("hasleader", "true")]:
+            self.until("both endpoints are in use", lambda: sum(
+                b"no leader" in status(b"", timeout=20) for _ in range(2)) == 1)
+            for _ in range(10):
+                put(api.PutRequest(key=b"k"), timeout=20, metadata=metadata)
+            self.assertEqual(operator.status().leader, 0)
+            self.assertEqual(self.client(alone).status().leader, 0)
+            self.assertEqual(page(alone, "/livez")[0], 200)
+        self.assertEqual(self.client(other).get(b"k").kvs[0].version, 20)
+
     def test_it_tells_only_those_who_may_know(self):
         cluster = self.started(3)
         logins.turn_on(self.clients[cluster.members[0]])
@@ -88,7 +111,7 @@ class NoMajorityTest(ProcessesTest):
         founder.args += ["--election-timeout", "50000", "--initial-election-tick-advance=false"]
         founder.launch().wait_for_log("serving peer traffic")
         joiner.launch().wait_for_log(LETS_IN)
-        self.assert_no_leader(self.client(joiner).MemberList, MemberListRequest(), timeout=20)
+        self.assert_no_leader(self.operator(joiner).MemberList, MemberListRequest(), timeout=20)
 
     def test_clients_of_an_ordinary_start_wait(self):
         cluster = self.cluster(2, "--election-timeout", "3000")

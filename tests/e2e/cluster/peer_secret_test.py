@@ -9,10 +9,7 @@ import pathlib
 import re
 import ssl
 import subprocess
-import threading
 import unittest
-
-import grpc
 
 import api
 import certificates
@@ -20,6 +17,7 @@ import logins
 import member
 import released
 from auto_case import AutoCase, file_of, kill, launch
+from checked_writer import CheckedWriter
 from doctor_case import utl
 
 FLAG = "--peer-tls-secret-file"
@@ -87,25 +85,6 @@ def status(m, context, method="GET", path="/version"):
             return None
 
 
-class Writer(threading.Thread):
-    """Puts new keys through each member in turn, and records those that were acknowledged."""
-
-    def __init__(self, members):
-        super().__init__(daemon=True)
-        self.members = members
-        self.acknowledged = set()
-        self.over = threading.Event()
-
-    def run(self):
-        number = 0
-        while not self.over.wait(0.05):
-            number += 1
-            endpoint = self.members[number % len(self.members)].endpoint
-            with contextlib.suppress(grpc.RpcError), api.Client(endpoint, 1) as client:
-                client.put(b"w%d" % number, b"")
-                self.acknowledged.add(b"w%d" % number)
-
-
 class SecretCase(AutoCase):
     def secured(self, size, *args):
         members = self.planned(size, *args, scheme="https")
@@ -123,17 +102,11 @@ class SecretCase(AutoCase):
 class ClusterTest(SecretCase):
     @contextlib.contextmanager
     def no_write_is_lost(self, members):
-        writer = Writer(members)
-        writer.start()
-        try:
+        with CheckedWriter([members], 20, connect=lambda m: api.Client(m.endpoint, 1),
+                           rotates=True) as writer:
             yield
-        finally:
-            writer.over.set()
-            writer.join()
-        self.assertTrue(writer.acknowledged)
         for m in members:
-            pairs = self.ask(m, lambda client: client.get(b"w", range_end=b"x")).kvs
-            self.assertEqual(writer.acknowledged - {pair.key for pair in pairs}, set())
+            self.ask(m, writer.check)
 
     def restart_each(self, members, change):
         """While one member is down, the other two must be a quorum."""

@@ -17,9 +17,10 @@ import mixed_case
 import netns
 import released
 from auto_case import AutoCase, kill, launch, page, side_by_side, url_of, wipe
+from checked_writer import CheckedWriter
 from doctor_case import names, utl
 from http_pages import metric
-from revision_load import RevisionLoad
+from revision_watcher import RevisionWatcher
 
 SLOW = "--slow" in sys.argv
 TIMEOUTS = ("--heartbeat-interval=100", "--election-timeout=1000") if SLOW else ()
@@ -112,28 +113,37 @@ class DistantCase(SitesCase):
                 if (one in site) != (other in site):
                     self.net.cut(here, there)
 
-    def load(self, members):
+    def start_load(self, members):
+        """A writer and a watcher fail over among `self.serving`."""
+        self.serving = members
         revision = self.ask(members[0], lambda client: client.get(b"k")).header.revision
-        load = RevisionLoad(members, revision)
-        self.addCleanup(load.stop)
-        self.progress(load)
-        return load
+        self.writer = self.enterContext(CheckedWriter([lambda: self.serving], 50))
+        self.watcher = self.enterContext(
+            RevisionWatcher(lambda: self.serving, self.writer.prefix, revision))
+        self.progress()
 
-    def progress(self, load):
-        count = len(load.acknowledged) + 10
-        self.eventually("writes", lambda: len(load.acknowledged) > count)
-        self.eventually("their events", lambda: load.acknowledged[count] in load.watched)
+    def last_revision(self):
+        return self.writer.acknowledged()[-1].revision
 
-    def stored(self, m):
-        reply = self.ask(m, lambda client: client.get(b"w/", range_end=b"w0"))
-        return {(pair.mod_revision, pair.key) for pair in reply.kvs}
+    def progress(self):
+        count = self.writer.count() + 10
+        self.eventually("writes", lambda: self.writer.count() > count)
+        revision = self.last_revision()
+        self.eventually("their events", lambda: self.watcher.has_reached(revision))
 
-    def assert_nothing_lost(self, load, members):
-        self.progress(load)
-        load.stop()
-        load.check_watched()
+    def stop_load(self):
+        self.writer.stop()
+        self.watcher.stop()
+        self.watcher.check(self.writer.acknowledged())
+
+    def assert_nothing_lost(self, members):
+        self.progress()
+        self.stop_load()
         for m in members:
-            self.assertEqual({*load.acknowledged, *load.watched} - self.stored(m), set())
+            self.ask(m, self.writer.check)
+            stored = {pair.mod_revision: (pair.key, pair.value)
+                      for pair in self.ask(m, self.writer.stored).values()}
+            self.assertEqual(self.watcher.events.items() - stored.items(), set())
 
     def assert_took(self, what, since, seconds_max):
         if SLOW:
@@ -147,11 +157,11 @@ class DistantTest(DistantCase):
         for m in first + second:
             m.args.append(f"--leader-priority={2 if m in first else 1}")
         members = self.found(self.shop.members)
-        load = self.load(members)
+        self.start_load(members)
         self.await_leader(*first)
         for site in second, first:
             self.cut_off(site)
-            self.progress(load)
+            self.progress()
             if SLOW:
                 time.sleep(30)  # connections time out
             self.net.heal()
@@ -160,7 +170,7 @@ class DistantTest(DistantCase):
                 self.await_ready(m)
             self.await_leader(*first)
             self.assert_took("the preferred site leads after a return", healed, 60)
-        self.assert_nothing_lost(load, members)
+        self.assert_nothing_lost(members)
 
     def test_failover_and_back(self):
         old, (standby, *new) = self.sites(3, 3)
@@ -171,7 +181,7 @@ class DistantTest(DistantCase):
         self.lists(new, [standby, *new])
         standby.args.append("--standby")
         self.found([*old, standby])
-        load = self.load(old)
+        self.start_load(old)
 
         standby.kill()
         standby.args.append("--force-new-cluster")
@@ -179,36 +189,35 @@ class DistantTest(DistantCase):
         standby.kill()
         standby.args.pop()
         standby.start().args.append("--force-new-cluster")
-        promised = set(load.acknowledged)
+        promised = set(self.writer.acknowledged())
         self.assert_roles(old, standby)
         self.eventually("a small lag", lambda: 0 < gauge(standby, LAG) < 1)
 
         # Nobody fences the old site, so its clients see revisions that the standby lacks.
         self.cut_off(old)
-        self.progress(load)
+        self.progress()
         self.eventually("a growing lag", lambda: gauge(standby, LAG) > 2)
         had = gauge(standby, "etcd_debugging_mvcc_current_revision")
-        load.members = [standby]
+        self.serving = [standby]
         commanded = time.monotonic()
         standby.terminate()
         standby.launch()
-        self.eventually("a write", lambda: load.acknowledged[-1][0] > BUMP)
+        self.eventually("a write", lambda: self.last_revision() > BUMP)
         self.assert_took("the first write after a failover", commanded, 10)
-        self.eventually("a cancelled watch", lambda: load.compacted_at > BUMP)
-        load.stop()
-        load.check_watched()
+        self.eventually("a cancelled watch", lambda: self.watcher.compacted_at > BUMP)
+        self.stop_load()
         last, = [line["last-revision"] for line in standby.log() if "last-revision" in line]
         self.assertGreaterEqual(last, had)
-        lost = {write for write in load.acknowledged if last < write[0] < BUMP}
-        kept = set(load.acknowledged) - lost
-        self.assertTrue(lost and promised <= kept)
+        first_writer = self.writer
+        lost = [write for write in first_writer.acknowledged() if last < write.revision < BUMP]
+        self.assertTrue(lost and promised.isdisjoint(lost))
         both = utl("doctor", "--endpoints", f"{old[0].endpoint},{standby.endpoint}")
         self.assertEqual((both.returncode, "two_clusters" in both.stdout), (2, True), both)
 
-        load = self.load([standby])
+        self.start_load([standby])
         launch(*new)
         self.assert_roles([standby, *new])
-        self.await_archived(archive, max(lost)[0], load.acknowledged[-1][0])
+        self.await_archived(archive, lost[-1].revision, self.last_revision())
 
         self.net.heal()
         for m in old:
@@ -218,16 +227,16 @@ class DistantTest(DistantCase):
             os.rename(m.data_dir, m.data_dir + ".old")
         launch(*old)
         self.assert_roles([*old, standby, *new])
-        load.members = old
+        self.serving = old
         done = utl("resize", "--endpoints", old[0].endpoint,
                    "--members", self.shop.initial_cluster([*old, standby]))
         self.assertEqual(done.returncode, 0, done)
         wipe(standby, *new)
         standby.args.pop()
         self.assert_roles(old, standby.launch())
-        self.assert_nothing_lost(load, old)
-        self.assertEqual(self.stored(old[0]) & (kept | lost), kept)
-        self.await_archived(archive, max(lost)[0], load.acknowledged[-1][0])
+        self.assert_nothing_lost(old)
+        self.assertEqual(self.ask(old[0], first_writer.lost), lost)
+        self.await_archived(archive, lost[-1].revision, self.last_revision())
 
     def await_archived(self, archive, old_revision, new_revision):
         """Each history has its timeline."""

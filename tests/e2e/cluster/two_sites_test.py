@@ -10,15 +10,12 @@ The test also runs on etcdd 1.1.0, where it uses only --force-new-cluster, and f
 
 import argparse
 import collections
-import contextlib
-import itertools
 import os
 import random
 import re
 import shutil
 import subprocess
 import sys
-import threading
 import time
 import unittest
 
@@ -30,6 +27,7 @@ import member
 import netns
 import small_disk
 from auto_case import AutoCase, kill, launch, page, url_of, wipe
+from checked_writer import CheckedWriter
 from doctor_case import SideBySide, utl
 
 FORCE = "--force-new-cluster"
@@ -37,42 +35,25 @@ OLD = "the old site"
 STARTS_RAFT = "restarting local member"
 WAITS = "this member waits, and does not serve its data"
 SNAPSHOT_COUNT = 20
+PUTS_PER_SECOND = 3  # through each member
 _REASON = netns.usable()
 
-Write = collections.namedtuple("Write", "history revision key")
+# A member, and the history that it serves.
+Target = collections.namedtuple("Target", "member history")
 
 
-class Writer:
-    """Puts new keys through all members. `history_of` says which history a member serves."""
+class HistoryClient(api.Client):
+    """A put fails if the member has changed its history meanwhile: either one may have the put."""
 
-    def __init__(self, members):
-        self.history_of = dict.fromkeys(members, OLD)
-        self.acknowledged = []
-        self._numbers = itertools.count()
-        self._stopped = threading.Event()
-        self._threads = [threading.Thread(target=self._run, args=(m,)) for m in members]
-        for thread in self._threads:
-            thread.start()
+    def __init__(self, target, history_of):
+        super().__init__(target.member.endpoint, timeout_seconds=2)
+        self._target, self._history_of = target, history_of
 
-    def put(self, m, client):
-        history, key = self.history_of[m], b"w/%d" % next(self._numbers)
-        revision = client.put(key, key, timeout=2).header.revision
-        if history == self.history_of[m]:
-            self.acknowledged.append(Write(history, revision, key))
-        return revision
-
-    def _run(self, m):
-        while not self._stopped.wait(0.5):
-            if not m.alive():
-                continue
-            with contextlib.suppress(grpc.RpcError), api.Client(m.endpoint) as client:
-                while not self._stopped.wait(0.3):
-                    self.put(m, client)
-
-    def stop(self):
-        self._stopped.set()
-        for thread in self._threads:
-            thread.join()
+    def put(self, key, value):
+        reply = super().put(key, value)
+        if self._history_of[self._target.member] != self._target.history:
+            raise grpc.RpcError("the member has changed its history")
+        return reply
 
 
 @unittest.skipIf(_REASON, _REASON)
@@ -133,14 +114,20 @@ class TwoSitesTest(AutoCase):
             self.standby.data_dir = os.path.join(self.disk, "data")
         self.found(self.members)
         self.voter_ids = self.voters_listed_by(self.voters[0])
-        self.writer = Writer(self.members)
-        self.addCleanup(self.writer.stop)
+        self.history_of = dict.fromkeys(self.members, OLD)
+        self.writer = self.enterContext(CheckedWriter(
+            [lambda m=m: [self.target(m)] if m.alive() else [] for m in self.members],
+            PUTS_PER_SECOND * size, connect=lambda target: HistoryClient(target, self.history_of)))
 
     # --- requests
 
+    def target(self, m):
+        return Target(m, self.history_of[m])
+
     def write(self, m, count=1):
         """Returns the last revision."""
-        return self.ask(m, lambda client: [self.writer.put(m, client) for _ in range(count)])[-1]
+        return self.ask(m, lambda client: [self.writer.put(self.target(m), client)
+                                           for _ in range(count)])[-1]
 
     def catch_up(self, *standbys):
         """Returns a new revision, which these members have applied."""
@@ -287,7 +274,7 @@ class TwoSitesTest(AutoCase):
         """Fails over on all of `forced` at once, and starts them. Kills at `moment`, if given."""
         kill(*forced)
         for m in forced:
-            self.writer.history_of[m] = m.name
+            self.history_of[m] = m.name
             if m not in by_command and FORCE not in m.args:
                 m.args.append(FORCE)
         for m, command in [(m, self.start_command(m)) for m in by_command]:
@@ -347,7 +334,7 @@ class TwoSitesTest(AutoCase):
     def return_first_site(self, winner):
         for m in self.standbys:
             if m is not winner:
-                self.writer.history_of[m] = OLD
+                self.history_of[m] = OLD
         self.net.heal()
         launch(*[m for m in self.voters if not m.alive()])
         for m in self.voters:
@@ -357,7 +344,7 @@ class TwoSitesTest(AutoCase):
     def fail_back(self, winner):
         others = [m for m in self.members if m is not winner]
         wipe(*others)
-        self.writer.history_of = dict.fromkeys(self.members, winner.name)
+        self.history_of.update(dict.fromkeys(self.members, winner.name))
         launch(*others)
         for m in others:
             self.await_ready(m)
@@ -370,28 +357,27 @@ class TwoSitesTest(AutoCase):
     # --- checks
 
     def new_histories(self):
-        return {write.history for write in list(self.writer.acknowledged)} - {OLD}
+        return {write.target.history for write in self.writer.acknowledged()} - {OLD}
 
     def check_writes(self, m):
         """Compares what the member holds with what the clients were told."""
         self.write(m)
         self.assertLessEqual(len(self.new_histories()), 1, "two forced members have served")
-        writes = list(self.writer.acknowledged)
+        writes = self.writer.acknowledged()
         # A forced cluster continues the old history, whose clients have seen its lost revisions.
         uses = collections.Counter(write.revision for write in writes)
         self.assertEqual([write for write in writes if uses[write.revision] > 1], [],
                          "a revision was used twice")
         lost = set()
-        history = self.writer.history_of[m]
+        history = self.history_of[m]
         if history != OLD:
             last = self.last_revision(next(one for one in self.members if one.name == history))
-            lost = {write for write in writes if write.history == OLD and write.revision > last}
-            self.assertLess(max(write.revision for write in writes if write.history == OLD),
-                            min(write.revision for write in writes if write.history != OLD),
+            old = {write for write in writes if write.target.history == OLD}
+            lost = {write for write in old if write.revision > last}
+            self.assertLess(max(write.revision for write in old),
+                            min(write.revision for write in set(writes) - old),
                             "the revision went back")
-        reply = self.ask(m, lambda client: client.get(b"w/", range_end=b"w0"))
-        stored = {pair.key: pair.mod_revision for pair in reply.kvs if pair.value == pair.key}
-        self.assertEqual({write for write in writes if stored.get(write.key) != write.revision},
+        self.assertEqual(set(self.ask(m, lambda client: self.writer.lost(client, writes))),
                          lost, f"{m.name} lacks other writes than the failover has announced")
 
 

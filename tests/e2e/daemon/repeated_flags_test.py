@@ -33,7 +33,7 @@ class RepeatedFlagsTest(case.MemberTest):
             line = m.wait_for_log("starting an etcd server")
             # Testcontainers waits for this line.
             self.assertEqual(m.wait_for_log("grpc service status changed")["status"], "SERVING")
-            gates = re.findall(r'feature_enabled\{name="(?!All)(\w+)",\S+ (\d)',
+            gates = re.findall(r'feature_enabled\{name="(?!All|WriteWindow)(\w+)",\S+ (\d)',
                                fetch(m.port, "/metrics")[2])
             self.assertTrue(gates)
             return {field: line[field] for field in _FIELDS}, dict(gates)

@@ -10,9 +10,9 @@ import unittest
 
 import logins
 import member
+from application import Application
 from doctor_case import DoctorCase
 from http_pages import fetch
-from steady_load import SteadyLoad
 
 # Longer than a request's timeout, so that what a restart leaves behind would show.
 SECONDS_BETWEEN_RESTARTS = 15
@@ -43,8 +43,8 @@ class QuietTest(DoctorCase):
                        f"--auth-token=jwt,priv-key={secret},sign-method=HS256,ttl=24h"]
         client = self.client(cluster.start().members[0])
         logins.turn_on(client, "alice")
-        load = SteadyLoad(members, logins.log_in(client, "root"), logins.log_in(client, "alice"),
-                          options.writes_per_second)
+        load = Application(members, logins.log_in(client, "root"), logins.log_in(client, "alice"),
+                           options.writes_per_second)
         self.addCleanup(load.stop)
         root = ("--user", f"root:{logins.PASSWORD}")
         self.report_where(lambda report: report["restore"]["answer"] == "yes", members, *root)
@@ -65,7 +65,7 @@ class QuietTest(DoctorCase):
                 break
         load.check(self.until)
         print(f"\nno condition in {asked} reports and {restarts} restarts, at "
-              f"{load.per_second():.0f} writes a second")
+              f"{load.writer.rate():.0f} writes a second")
 
 
 if __name__ == "__main__":

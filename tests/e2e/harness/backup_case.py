@@ -19,6 +19,12 @@ def utl_binary():
     return os.environ.get("ETCDDUTL_BINARY", beside)
 
 
+def utl_json(*arguments):
+    """Runs etcddutl with JSON output, and returns the ended process."""
+    return subprocess.run([utl_binary(), *arguments, "-w", "json"],
+                          capture_output=True, text=True, check=False)
+
+
 def live_through(client, seed, steps):
     """A random history: puts, deletions, transactions, leases, compactions, a few big values."""
     rng = random.Random(seed)

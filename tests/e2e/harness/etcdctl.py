@@ -106,3 +106,12 @@ class Running:
         self.process.send_signal(signal.SIGINT)
         out, err = self.process.communicate(timeout=member.PATIENCE_SECONDS)
         return Result(self.process.returncode, (self._unread + out).decode(), err.decode())
+
+
+def etcd_version():
+    """Returns the version of the installed etcd, or None if etcd or etcdctl is missing."""
+    path = member.installed("etcd")
+    if not path or not member.installed("etcdctl"):
+        return None
+    said = subprocess.run([path, "--version"], stdout=subprocess.PIPE, encoding="utf-8", check=True)
+    return re.search(r"etcd Version: (\S+)", said.stdout).group(1)

@@ -5,7 +5,6 @@ import os
 import socket
 import subprocess
 import threading
-import time
 
 import grpc
 
@@ -15,6 +14,8 @@ from http2_frames import PREFACE, WIDE_CONNECTION, WIDE_SETTINGS, grpc_request
 KINDS = ("puts", "large puts", "lists", "watches", "stopped reader")
 _BIG = {"key": b"/big/", "range_end": b"/big0"}
 _SLOW_LINK_BYTES_PER_SECOND = 1_000_000
+# A client that read without such pauses would get only a few lists at a time.
+_PAUSE_SECONDS = 2.5
 
 
 def load(client):
@@ -87,40 +88,37 @@ class Greedy(contextlib.ExitStack):
         self.saturated.set()
 
         def work():
-            with contextlib.suppress(OSError):
-                while (piece := connection.recv(50_000)) and not self._over.wait(
-                        len(piece) / _SLOW_LINK_BYTES_PER_SECOND):
+            burst_bytes = int(_PAUSE_SECONDS * _SLOW_LINK_BYTES_PER_SECOND)
+            with contextlib.suppress(OSError), connection.makefile("rb") as replies:
+                while replies.read(burst_bytes) and not self._over.wait(_PAUSE_SECONDS):
                     pass
         if reads:
             self._beside(work)
 
 
 class Modest:
-    """Makes one call at a time. `slowest` has the seconds and the name of the slowest."""
+    """Makes one call at a time."""
 
     def __init__(self, endpoint, timeout_seconds):
         self.failures = []
-        self.slowest = (0.0, "")
         self._endpoint = endpoint
         self._timeout = timeout_seconds
 
     def round(self):
         """Each kind of call once, on a new connection."""
         with api.Client(self._endpoint, self._timeout) as client:
-            self._time("put", client.put, b"/modest/small", b"v" * 100)
-            self._time("get", client.get, b"/modest/small")
-            self._time("put of 200 KB", client.put, b"/modest/large", b"v" * 200_000)
-            self._time("list of 3 MB", lambda: client.get(b"/mine/", range_end=b"/mine0"))
-            self._time("watch", self._watch, client)
-            self._time("keepalive", self._keep_alive, client)
+            self._try("put", client.put, b"/modest/small", b"v" * 100)
+            self._try("get", client.get, b"/modest/small")
+            self._try("put of 200 KB", client.put, b"/modest/large", b"v" * 200_000)
+            self._try("list of 3 MB", lambda: client.get(b"/mine/", range_end=b"/mine0"))
+            self._try("watch", self._watch, client)
+            self._try("keepalive", self._keep_alive, client)
 
-    def _time(self, name, call, *args):
-        began = time.monotonic()
+    def _try(self, name, call, *args):
         try:
             call(*args)
         except (grpc.RpcError, AssertionError) as error:
             self.failures.append(f"{name}: {error}")
-        self.slowest = max(self.slowest, (time.monotonic() - began, name))
 
     def _watch(self, client):
         """From the past, so that the member has to catch it up."""

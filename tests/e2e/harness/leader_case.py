@@ -1,8 +1,8 @@
-"""What the tests of changes of leader share: three members, and writes that are counted."""
+"""What the tests of changes of leader share: three members, and writes that are checked."""
 
 import api
 from case import ProcessesTest
-from counted_writes import CountedWrites
+from checked_writer import CheckedWriter
 
 
 class LeaderCase(ProcessesTest):
@@ -16,20 +16,18 @@ class LeaderCase(ProcessesTest):
         return self.clients[one].status().header.member_id
 
     def write_through(self, members, metadata=None):
-        self.writes = CountedWrites([self.clients[m] for m in members] * 3, 1000, metadata)
-        self.addCleanup(self.writes.stop)
+        clients = [self.client(m, timeout_seconds=30, metadata=metadata) for m in members]
+        self.writer = self.enterContext(CheckedWriter.through(clients * 3, 1000))
         self.await_writes()
 
     def await_writes(self):
-        before = len(self.writes.seconds)
-        self.until("writes", lambda: len(self.writes.seconds) > before + 30)
+        self.writer.wait_for(31)
 
     def expect_each_write_once(self):
         self.await_writes()
-        self.writes.stop()
-        self.assertEqual(self.writes.failures, [])
-        self.assertEqual(self.writes.versions(self.clients[self.others[-1]]),
-                         [1] * len(self.writes.seconds))
+        self.writer.stop()
+        self.writer.check_no_failure()
+        self.writer.check(self.clients[self.others[-1]])
 
     def move_to(self, target):
         self.clients[self.leader_among(self.members)].MoveLeader(

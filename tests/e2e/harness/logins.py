@@ -11,9 +11,9 @@ GrantPermissionRequest = api.message("AuthRoleGrantPermissionRequest")
 AuthenticateRequest = api.message("AuthenticateRequest")
 
 
-def log_in(client, user, password=PASSWORD):
+def log_in(client, user, password=PASSWORD, timeout=20):
     """The metadata by which the user is known from then on."""
-    reply = client.Authenticate(AuthenticateRequest(name=user, password=password), timeout=20)
+    reply = client.Authenticate(AuthenticateRequest(name=user, password=password), timeout=timeout)
     return [("token", reply.token)]
 
 

@@ -1,5 +1,6 @@
 """Real file systems on loop devices, which tests fill up and cut the power of. They need root."""
 
+import contextlib
 import ctypes
 import fcntl
 import functools
@@ -10,6 +11,7 @@ import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from typing import Iterator
 
 import slow_device
 
@@ -43,8 +45,7 @@ class LoopDisk:
             test.skipTest("needs root and loop devices")
         if speed and not os.path.exists("/dev/fuse"):
             test.skipTest("needs FUSE")
-        home = Path(tempfile.mkdtemp(prefix="etcdd-disk-"))
-        test.addCleanup(shutil.rmtree, home)
+        home = self._make_home(test)
         self.path = home / "mount"
         self.path.mkdir()
         self._image = home / "image"
@@ -59,6 +60,11 @@ class LoopDisk:
         except subprocess.CalledProcessError:
             test.skipTest(f"cannot mount {kind} on a loop device")
         test.addCleanup(self._unmount)
+
+    def _make_home(self, test: unittest.TestCase) -> Path:
+        home = Path(tempfile.mkdtemp(prefix="etcdd-disk-"))
+        test.addCleanup(shutil.rmtree, home)
+        return home
 
     def _mount(self) -> None:
         subprocess.run(["mount", "-o", self._options, *self._source, self.path], check=True)
@@ -83,3 +89,43 @@ class LoopDisk:
         """Requires: no process uses the file system."""
         self._unmount()
         self._mount()
+
+
+class ThinDisk(LoopDisk):
+    """Like a thin volume, it takes a block from a pool when a file first writes to it."""
+
+    def __init__(self, test: unittest.TestCase, size: int, kind: str) -> None:
+        self._pool_bytes = size + (1 << 20)
+        super().__init__(test, size, kind)
+        # The journal and the other metadata keep their blocks, so only the data of files can fail.
+        subprocess.run(["fallocate", "--length", str(size), self._image], check=True)
+        subprocess.run(["fstrim", self.path], check=True)
+
+    def _make_home(self, test: unittest.TestCase) -> Path:
+        pool = super()._make_home(test)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={self._pool_bytes}", "pool", pool],
+                       check=True)
+        test.addCleanup(subprocess.run, ["umount", "--lazy", pool], check=True)
+        return pool
+
+    @contextlib.contextmanager
+    def _single_blocks(self) -> Iterator[None]:
+        """A loop device reports success for a request of which only the first blocks fit."""
+        device = self.path.stat().st_dev
+        limit = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/queue/max_sectors_kb")
+        before = limit.read_text()
+        limit.write_text("4")
+        try:
+            yield
+        finally:
+            limit.write_text(before)
+
+    @contextlib.contextmanager
+    def full_pool(self) -> Iterator[None]:
+        """Meanwhile, a write to a new block fails, although the file system has free space."""
+        subprocess.run(["sync", "--file-system", self.path], check=True)
+        with self._single_blocks(), tempfile.TemporaryFile(dir=self._image.parent) as filler:
+            while free := shutil.disk_usage(self._image).free:
+                with contextlib.suppress(OSError):  # the disk may take a block meanwhile
+                    os.posix_fallocate(filler.fileno(), filler.seek(0, os.SEEK_END), free)
+            yield

@@ -4,17 +4,10 @@ A Source makes requests that mostly make sense, from what it has learned of the 
 keys, ranges and transactions are those of tests/conformance, users and roles as well.
 """
 
-import os
-import sys
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../conformance"))
-
-# pylint: disable=wrong-import-position
-import auth_differential  # noqa: E402
-import generator  # noqa: E402
-import masks  # noqa: E402,F401
-import shapes  # noqa: E402
-import wire  # noqa: E402
+import auth_differential
+import generator
+import shapes
+import wire
 
 rpc = wire.rpc
 PASSWORD = "one"

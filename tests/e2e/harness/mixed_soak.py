@@ -8,8 +8,12 @@ import random
 import time
 
 import deep_txn
+import generator
 import logins
-from mixed_requests import ROOT, Request, generator, rpc, shapes, wire
+import shapes
+import wire
+from mixed_requests import ROOT, Request
+from wire import rpc
 
 _CLIENTS = 4
 _USERS = ["u0", "u1", "u2"]

@@ -9,10 +9,15 @@ _E2E = pathlib.Path(__file__).resolve().parents[1]
 COMMITS = tuple((_E2E / "testdata/released_commits.txt").read_text("utf-8").split())
 
 
+def since(commit):
+    """Returns this release and all later ones."""
+    return COMMITS[COMMITS.index(commit):]
+
+
 @functools.cache
-def program(commit):
-    return subprocess.run([_E2E / "build_released.sh", commit], stdout=subprocess.PIPE, text=True,
-                          check=True).stdout.strip()
+def program(commit, name="etcdd"):
+    return subprocess.run([_E2E / "build_released.sh", commit, name], stdout=subprocess.PIPE,
+                          text=True, check=True).stdout.strip()
 
 
 def sample(name):

@@ -1,5 +1,6 @@
 """A block device like a network volume: it takes many writes at once, passes a limited number of
-bytes a second, and answers each write after a delay. Reads have no limit. It needs root and FUSE.
+bytes a second, and answers each write after a delay. With jitter, each flush of its cache takes a
+random time, whatever was written. Reads have no limit. It needs root and FUSE.
 
 The device is a loop device on a file that this script serves. The server mounts that file in a
 namespace of its own, so the mount ends with the server, and pending writes fail instead of hanging.
@@ -7,8 +8,10 @@ namespace of its own, so the mount ends with the server, and pending writes fail
 
 import asyncio
 import contextlib
+import errno
 import math
 import os
+import random
 import selectors
 import stat
 import subprocess
@@ -25,11 +28,13 @@ except ImportError:  # Debian 12
     import pyfuse3_asyncio
 
 _WRITES_AT_ONCE = 128
+_JITTER_PARTS = (1 / 60, 1 / 6, 1 / 3, 2 / 3, 1)
 
 
 class Speed(NamedTuple):
     delay_ms: float
     mib_per_second: float = math.inf
+    jitter_ms: float = 0  # the longest flush
 
 
 @contextlib.contextmanager
@@ -85,6 +90,11 @@ class _SlowFile(pyfuse3.Operations):
         written = os.pwrite(file, data, offset)
         await asyncio.sleep(self._busy_until + self._speed.delay_ms / 1000 - time.monotonic())
         return written
+
+    async def fsync(self, _file: int, _only_data: bool) -> None:
+        if not self._speed.jitter_ms:
+            raise pyfuse3.FUSEError(errno.ENOSYS)  # the kernel reports success, and asks no more
+        await asyncio.sleep(random.choice(_JITTER_PARTS) * self._speed.jitter_ms / 1000)
 
 
 def _allow_many_writes(folder: str) -> None:

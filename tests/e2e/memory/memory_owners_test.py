@@ -57,9 +57,8 @@ class OwnersTest(CrowdTest):
         slow = self.greedy("lists")
         self.until("its replies", lambda: self.unread_bytes() > LIMIT * 0.45)
         self.assert_a_modest_client_is_served()
-        holder = self.largest_holder()
-        self.assertEqual(holder["address"], slow.address)
-        self.assertGreater(holder["bytes"], LIMIT * 0.4)
+        self.until("a large holder", lambda: self.largest_holder()["bytes"] > LIMIT * 0.4)
+        self.assertEqual(self.largest_holder()["address"], slow.address)
 
     def test_cached_values_make_way_for_lists(self):
         greedy.load(self.early)

@@ -12,7 +12,7 @@ import grpc
 
 import api
 from case import ProcessesTest
-from memory_writes_test import LEASE, TXN_KEYS, key, puts
+from memory_case import LEASE, TXN_KEYS, key, puts
 from process_memory import MIB, anonymous_bytes, may_lock, status_bytes
 
 LIMIT = 128 * MIB

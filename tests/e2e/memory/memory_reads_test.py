@@ -9,12 +9,12 @@ import socket
 import unittest
 
 import api
-import memory_test
-from case import ClusterTest
 from http2_frames import EMPTY_SETTINGS, PREFACE, grpc_request
 from http_pages import fetch
+from memory_case import MemoryCase
+from process_memory import MIB, anonymous_bytes, status_bytes
 
-LIMIT = 192 * memory_test.MIB
+LIMIT = 192 * MIB
 LARGE_KEYS = 200
 KV = "etcdserverpb.KV"
 
@@ -31,9 +31,7 @@ def keys_from(number, count, **fields):
     return api.RangeRequest(key=key(number), range_end=b"largf", limit=count, **fields)
 
 
-class MemoryReadsTest(ClusterTest):
-    in_parallel = memory_test.MemoryTest.in_parallel
-
+class MemoryReadsTest(MemoryCase):
     def setUp(self):
         self.running = self.member("--memory-limit-bytes", str(LIMIT)).start()
         self.connections = []
@@ -77,7 +75,7 @@ class MemoryReadsTest(ClusterTest):
 
     def assert_within_limit(self):
         pid = self.running.process.pid
-        peak = memory_test.status_bytes(pid, "VmHWM") - memory_test.status_bytes(pid, "RssFile")
+        peak = status_bytes(pid, "VmHWM") - status_bytes(pid, "RssFile")
         self.assertLess(peak, LIMIT)
 
     def test_reads_that_are_longer_than_they_seem(self):
@@ -104,7 +102,7 @@ class MemoryReadsTest(ClusterTest):
                 self.assert_within_limit()
             self.hang_up()
             # The member returns freed memory at intervals; one case must not burden the next.
-            self.until("less memory", lambda: memory_test.anonymous_bytes(
+            self.until("less memory", lambda: anonymous_bytes(
                 self.running.process.pid) < LIMIT * 7 // 8 * 7 // 8)
         reply = self.reader.get(key(0), range_end=b"largf", limit=15, revision=revision)
         self.assertEqual([pair.value for pair in reply.kvs], [large_value(n) for n in range(15)])

@@ -1,6 +1,5 @@
 """A member with little memory holds more data than that, and says who takes how much."""
 
-import concurrent.futures
 import json
 import os
 import pathlib
@@ -13,13 +12,12 @@ import grpc
 
 import api
 import memory_group
-from case import ClusterTest
 from http2_frames import PREFACE, WIDE_CONNECTION, WIDE_SETTINGS, grpc_request
 from http_pages import fetch, metric
+from memory_case import MemoryCase
 from process_memory import MIB, anonymous_bytes, status_bytes
 
 VALUE_BYTES = 100_000
-CLIENTS = 16
 
 
 def value(number, turn):
@@ -27,22 +25,7 @@ def value(number, turn):
     return random.Random(number * 1000 + turn).randbytes(VALUE_BYTES)
 
 
-class MemoryTest(ClusterTest):
-    running = None  # the member
-
-    def in_parallel(self, call, numbers):
-        """The results of call(client, number), and the most memory the member had meanwhile."""
-        clients = [self.client(self.running, timeout_seconds=60) for _ in range(CLIENTS)]
-        most = 0
-        results = []
-        with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
-            for number, result in zip(numbers, pool.map(
-                    lambda number: call(clients[number % CLIENTS], number), numbers)):
-                results.append(result)
-                if number % 50 == 0:
-                    most = max(most, anonymous_bytes(self.running.process.pid))
-        return results, most
-
+class MemoryTest(MemoryCase):
     def test_more_data_than_memory(self):
         limit = 192 * MIB
         keys = 3500  # 350 MB

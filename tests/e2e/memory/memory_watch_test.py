@@ -5,10 +5,9 @@ import socket
 import unittest
 
 import api
-import memory_test
-from case import ClusterTest
 from http2_frames import EMPTY_SETTINGS, PREFACE, grpc_request
 from http_pages import fetch, metric
+from memory_case import MemoryCase
 from process_memory import MIB, status_bytes
 
 LIMIT = 192 * MIB
@@ -25,9 +24,7 @@ def value(number, size):
     return random.Random(number).randbytes(size)
 
 
-class MemoryWatchTest(ClusterTest):
-    in_parallel = memory_test.MemoryTest.in_parallel
-
+class MemoryWatchTest(MemoryCase):
     def setUp(self):
         super().setUp()
         self.running = self.member("--memory-limit-bytes", str(LIMIT)).start()

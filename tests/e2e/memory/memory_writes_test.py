@@ -16,22 +16,12 @@ import memory_group
 from case import ClusterTest
 from http2_frames import PREFACE, WIDE_CONNECTION, WIDE_SETTINGS, grpc_request
 from http_pages import fetch
+from memory_case import LEASE, TXN_KEYS, key, puts
 from process_memory import MIB, status_bytes
 
 LIMIT = 192 * MIB
 LARGE = random.Random(1).randbytes(1_000_000)
 EXHAUSTED = grpc.StatusCode.RESOURCE_EXHAUSTED
-LEASE = 7
-TXN_KEYS = 128
-
-
-def key(number, length):
-    return (b"k%08d" % number).ljust(length, b".")
-
-
-def puts(first, length, **fields):
-    return [api.RequestOp(request_put={"key": key(number, length), **fields})
-            for number in range(first, first + TXN_KEYS)]
 
 
 class MemoryWritesTest(ClusterTest):

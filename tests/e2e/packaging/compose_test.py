@@ -8,7 +8,6 @@ import shlex
 import shutil
 import subprocess
 import sys
-import threading
 
 import grpc
 
@@ -16,40 +15,11 @@ import case
 import compose
 import image
 import member
+from checked_writer import CheckedWriter
 from manual import page
 
 # A member that is cut off answers an error or nothing; both within this time.
 _CUT_OFF_SECONDS = 3
-
-
-class Writers:
-    """A thread per member that puts one key after another and remembers what was acknowledged."""
-
-    def __init__(self, clients):
-        self.acknowledged = {}  # key -> value
-        self.answers = {m: 0 for m in clients}
-        self._stop = threading.Event()
-        self._threads = [threading.Thread(target=self._write, args=(index, m, client))
-                         for index, (m, client) in enumerate(clients.items())]
-        for thread in self._threads:
-            thread.start()
-
-    def _write(self, index, m, client):
-        number = 0
-        while not self._stop.is_set():
-            number += 1
-            key, value = b"w%d-%06d" % (index, number), b"%d" % number
-            try:
-                client.put(key, value, timeout=_CUT_OFF_SECONDS)
-            except grpc.RpcError:
-                continue  # may be there or not
-            self.acknowledged[key] = value
-            self.answers[m] += 1
-
-    def stop(self):
-        self._stop.set()
-        for thread in self._threads:
-            thread.join()
 
 
 class ComposeTest(case.ClusterTest):
@@ -88,22 +58,18 @@ class ComposeTest(case.ClusterTest):
         return self.others(self.leader_among(self.members))[0]
 
     def writers(self):
-        made = Writers({m: self.client(m) for m in self.members})
-        self.addCleanup(made.stop)
-        return made
+        self.writing = {m: self.client(m, timeout_seconds=_CUT_OFF_SECONDS) for m in self.members}
+        return self.enterContext(CheckedWriter.through(self.writing.values()))
 
     def more_answers(self, writers, members, count=50):
         """Waits until each of these members has acknowledged so many puts more."""
-        goals = {m: writers.answers[m] + count for m in members}
-        self.until("more puts", lambda: all(writers.answers[m] >= goals[m] for m in members))
+        writers.wait_for(count, [self.writing[m] for m in members])
 
     def assert_nothing_lost(self, writers):
         writers.stop()
         self.all_serve()
         for m in self.members:
-            found = {kv.key: kv.value for kv in self.clients[m].get(b"w", range_end=b"x").kvs}
-            lost = {key for key, value in writers.acknowledged.items() if found.get(key) != value}
-            self.assertEqual(lost, set(), m.container)
+            writers.check(self.clients[m])
         self.same_hashes(self.members)
         self.clients[self.members[0]].delete(b"w", range_end=b"x")
 

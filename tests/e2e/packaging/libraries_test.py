@@ -169,6 +169,20 @@ class BuildTest(unittest.TestCase):
     def setUp(self):
         self.top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
+    def test_an_untested_version_gives_a_warning_and_no_wrapper(self):
+        script = self.top / "check.cmake"
+        script.write_text(f'include("{ROOT}/cmake/library_internals.cmake")\n'
+                          'message("wrapper ${ETCDD_MUTEX_SAFE_FILES}")')
+        for rocksdb, openssl, expected in (
+                ("9.10.2", "3.5.4", "^wrapper 1$"),
+                ("9.11.0", "3.5.4", "Warning.* 9.11.0.* leaves out MutexSafeFiles.*wrapper 0$"),
+                ("19.10.0", "3.5.4", "wrapper 0$"),
+                ("9.10.0", "3.6.0", "Warning.* 3.6.0.* certificate_rules_test.*wrapper 1$")):
+            said = subprocess.check_output(
+                ["cmake", f"-DRocksDB_VERSION={rocksdb}", f"-DOPENSSL_VERSION={openssl}", "-P",
+                 script], stderr=subprocess.STDOUT, text=True)
+            self.assertRegex(" ".join(said.split()), expected)
+
     def test_plain_cmake_takes_the_systems_libraries_or_says_that_they_are_too_old(self):
         done = subprocess.run(["cmake", "-GNinja", "-DBUILD_TESTING=OFF", "-B", self.top, ROOT],
                               capture_output=True, text=True, check=False)

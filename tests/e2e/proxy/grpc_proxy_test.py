@@ -79,6 +79,26 @@ class GrpcProxyTest(ProxyTest):
         proxy = self.proxy(",".join(m.endpoint for m in members), "grpc-proxy", *arguments)
         return proxy, self.connected(proxy)
 
+    def test_a_member_can_tell_the_connections_of_clients_apart(self):
+        connections = []
+
+        def put(_request, context):
+            connections.append(dict(context.invocation_metadata())["etcdd-proxied-connection"])
+            return b""
+
+        methods = {"Put": grpc.unary_unary_rpc_method_handler(put),
+                   "Range": grpc.unary_unary_rpc_method_handler(lambda *_: b"")}
+        mock = grpc.server(concurrent.futures.ThreadPoolExecutor(1),
+                           [grpc.method_handlers_generic_handler("etcdserverpb.KV", methods)])
+        port = mock.add_insecure_port("127.0.0.1:0")
+        mock.start()
+        self.addCleanup(mock.stop, None)
+        proxy = self.proxy(f"127.0.0.1:{port}", "grpc-proxy")
+        for client in [self.connected(proxy), self.connected(proxy)] * 2:
+            client.put(b"k", b"v")
+        self.assertNotEqual(connections[0], connections[1])
+        self.assertEqual(connections[:2], connections[2:])
+
     # --- what a member says
 
     @unittest.skipUnless(member.installed("etcdctl"), "etcdctl is not installed")

@@ -25,16 +25,12 @@ import grpc
 import api
 import damaged_files
 import member
+from backup_case import utl_json
 from case import MemberTest
 
 PLACES = 40
 AT_ONCE = 4
 ALL = {"key": b"\0", "range_end": b"\0"}
-
-
-def utl(*args):
-    return subprocess.run([os.environ["ETCDDUTL_BINARY"], *args, "-w", "json"],
-                          capture_output=True, text=True, check=False)
 
 
 def copy(source, target):
@@ -148,7 +144,7 @@ class Outcome:
         with member.Member("--snapshot-count", "150") as m:
             copy(sample.now, m.data_dir)
             self.path, self.what = damage(self.rng, sample, m.data_dir)
-            checked = utl("check", m.data_dir)
+            checked = utl_json("check", m.data_dir)
             self.word = self.start(m)
             if self.word != "served" and checked.returncode == 0:
                 self.problems.append("`check` says that all is whole")
@@ -200,7 +196,7 @@ class Outcome:
 
     def salvage(self, m):
         saved = os.path.join(m.scratch, "saved")
-        run = utl("salvage", m.data_dir, "--to", saved)
+        run = utl_json("salvage", m.data_dir, "--to", saved)
         if run.returncode != 0:
             self.problems.append(f"salvage: {run.stderr[-500:]}")
             return

@@ -10,7 +10,6 @@ import glob
 import os
 import random
 import sys
-import threading
 import time
 
 import grpc
@@ -18,14 +17,16 @@ import grpc
 import api
 import case
 import damaged_files
-import member
 import wal_file
+from checked_writer import CheckedWriter
 from http_pages import fetch
 
 _TICKS = ("--heartbeat-interval", "50", "--election-timeout", "500")
 _FLAGS = (*_TICKS, "--snapshot-count", "300", "--snapshot-catchup-entries", "100")
 _WAITS_TO_JOIN = "the other members cannot add this member again now; trying again"
 _WRITERS = 4
+_PUTS_PER_SECOND = 40
+_HURRIED_PUTS_PER_SECOND = 600
 _LARGE = 5000  # goes to a blob file
 _COMPACT_EVERY = 5  # rounds
 
@@ -38,70 +39,6 @@ def value_of(number):
 
 def key_of(number):
     return b"n%09d" % number
-
-
-class Ledger:
-    """Writers that remember what was acknowledged."""
-
-    def __init__(self, members):
-        self.members = members
-        self.acknowledged = set()
-        self.next = 0
-        self.aim = 0  # the writers hurry up to so many acknowledged writes
-        self.lock = threading.Lock()
-        self.over = threading.Event()
-        self.threads = [threading.Thread(target=self._write, args=(i,)) for i in range(_WRITERS)]
-        for thread in self.threads:
-            thread.start()
-
-    def _write(self, place):
-        client = None
-        while not self.over.is_set():
-            with self.lock:
-                number, self.next = self.next, self.next + 1
-            try:
-                client = client or api.Client(self.members[place % len(self.members)].endpoint)
-                client.put(key_of(number), value_of(number), timeout=2)
-                with self.lock:
-                    self.acknowledged.add(number)
-                time.sleep(0.005 if len(self.acknowledged) < self.aim else 0.1)
-            except grpc.RpcError:
-                place += 1
-                client.close()
-                client = None
-                time.sleep(0.02)
-        if client:
-            client.close()
-
-    def wait_for(self, more):
-        """Waits until so many more writes were acknowledged."""
-        self.aim = len(self.acknowledged) + more
-        over = member.deadline()
-        while len(self.acknowledged) < self.aim:
-            assert not over(), "the cluster takes no writes"
-            time.sleep(0.01)
-
-    def stop(self):
-        self.over.set()
-        for thread in self.threads:
-            thread.join()
-
-    def check(self, client):
-        """The member behind the client has all that was acknowledged."""
-        with self.lock:
-            expected = set(self.acknowledged)
-        found, begin = set(), key_of(0)
-        while True:
-            pairs = client.get(begin, range_end=b"o", limit=1000, serializable=True).kvs
-            for pair in pairs:
-                number = int(pair.key[1:])
-                assert pair.value == value_of(number), f"{pair.key} has another value"
-                found.add(number)
-            if len(pairs) < 1000:
-                break
-            begin = pairs[-1].key + b"\0"
-        lost = sorted(expected - found)
-        assert not lost, f"{len(lost)} acknowledged writes are lost: {lost[:10]}"
 
 
 class HealingTest(case.ProcessesTest):
@@ -119,12 +56,18 @@ class HealingTest(case.ProcessesTest):
         for m in self.cluster_.members:
             directory = os.path.join(m.data_dir, "member")
             self.copies[m] = damaged_files.Copies(directory, os.path.join(m.scratch, "copies"))
-        self.ledger = Ledger(self.cluster_.members)
-        self.addCleanup(self.ledger.stop)
-        self.ledger.wait_for(700)
+        self.writer = self.enterContext(CheckedWriter(
+            [self.cluster_.members] * _WRITERS, _PUTS_PER_SECOND,
+            pair=lambda number: (key_of(number), value_of(number))))
+        self.await_writes(700)
         for m in self.cluster_.members:
             self.until("a snapshot", lambda m=m: {"saved snapshot", "applied snapshot"}
                        & set(m.messages()))
+
+    def await_writes(self, count):
+        self.writer.per_second = _HURRIED_PUTS_PER_SECOND
+        self.writer.wait_for(count)
+        self.writer.per_second = _PUTS_PER_SECOND
 
     def renew(self, m):
         self.clients[m].close()
@@ -182,7 +125,7 @@ class HealingTest(case.ProcessesTest):
             m.launch()
             m.wait_for_log(m.ready)
             self.renew(m)
-            self.ledger.wait_for(50)
+            self.await_writes(50)
             self.same_hashes_under_load()
             self.until("a vote for all", lambda: not any(
                 self.clients[one].status().isLearner for one in self.cluster_.members))
@@ -211,16 +154,16 @@ class HealingTest(case.ProcessesTest):
             self.round(number)
             if number % 50 == 0:
                 print(f"{number} rounds, {time.monotonic() - begin:.0f} s, "
-                      f"{len(self.ledger.acknowledged)} writes", flush=True)
-        self.ledger.stop()
+                      f"{self.writer.count()} writes", flush=True)
+        self.writer.stop()
         self.same_hashes(self.cluster_.members)
         for m in self.cluster_.members:
-            self.ledger.check(self.clients[m])
+            self.writer.check(self.clients[m], serializable=True)
         for (part, kind, outcome), count in sorted(self.outcomes.items()):
             print(f"{count:4} {part:8} {kind}: {outcome}")
         for outcome, seconds in sorted(self.took.items()):
             print(f"{outcome}: {sum(seconds) / len(seconds):.1f} s, {max(seconds):.1f} s at most")
-        print(f"seed {self.seed}: {self.rounds} places, {len(self.ledger.acknowledged)} "
+        print(f"seed {self.seed}: {self.rounds} places, {self.writer.count()} "
               f"acknowledged writes, none lost, {time.monotonic() - begin:.0f} s", flush=True)
 
     def test_snapshots_damaged_too(self):
@@ -269,12 +212,12 @@ class HealingTest(case.ProcessesTest):
             self.until("it serves", lambda: m.messages().count(m.ready) == 2)
             self.renew(m)
             self.same_hashes_under_load()
-            self.ledger.wait_for(50)
+            self.await_writes(50)
             self.assertIn('etcdd_healed_total{part="storage"} 1', fetch(m.port, "/metrics")[2])
-        self.ledger.stop()
+        self.writer.stop()
         self.same_hashes(self.cluster_.members)
         for m in self.cluster_.members:
-            self.ledger.check(self.clients[m])
+            self.writer.check(self.clients[m], serializable=True)
 
 
 class WithoutSnapshotsTest(case.ProcessesTest):

@@ -8,8 +8,8 @@ import unittest
 
 import api
 import wal_file
+from backup_case import utl_json
 from case import ProcessesTest
-from damage_matrix_test import utl
 
 IS_ROOT = os.geteuid() == 0
 
@@ -33,7 +33,7 @@ class SalvageTest(ProcessesTest):
     def salvaged(self, source, *args):
         """A member on what was saved, and the report."""
         to = os.path.join(source.scratch, "saved")
-        run = utl("salvage", source.data_dir, "--to", to)
+        run = utl_json("salvage", source.data_dir, "--to", to)
         self.assertEqual(run.returncode, 0, run.stderr)
         return self.member(*args, data_dir=to).start(), json.loads(run.stdout)
 
@@ -48,7 +48,7 @@ class SalvageTest(ProcessesTest):
     def test_killed_member(self):
         m = self.killed()
         before = {path: os.stat(path).st_mtime_ns for path in self.files(m)}
-        checked = utl("check", m.data_dir)
+        checked = utl_json("check", m.data_dir)
         self.assertEqual(checked.returncode, 0, checked.stdout)
         self.assertGreater(json.loads(checked.stdout)["lastIndex"], 190)
         new, report = self.salvaged(m)
@@ -61,7 +61,7 @@ class SalvageTest(ProcessesTest):
         m = self.killed()
         with open(os.path.join(m.data_dir, "member", "etcdd.damaged"), "w") as note:
             json.dump({"part": "storage", "found": "a wrong checksum"}, note)
-        checked = utl("check", m.data_dir)
+        checked = utl_json("check", m.data_dir)
         self.assertEqual(checked.returncode, 1)
         self.assertIn("a repair has not ended; the member found: a wrong checksum", checked.stdout)
 
@@ -76,7 +76,7 @@ class SalvageTest(ProcessesTest):
         with open(largest, "r+b") as file:
             file.seek(os.path.getsize(largest) // 2)
             file.write(b"damaged")
-        checked = utl("check", m.data_dir)
+        checked = utl_json("check", m.data_dir)
         self.assertEqual(checked.returncode, 1)
         self.assertIn(os.path.basename(largest), checked.stdout)
         new, report = self.salvaged(m)
@@ -104,7 +104,7 @@ class SalvageTest(ProcessesTest):
     def test_refused_while_a_member_runs(self):
         m = self.member().start()
         for command in ["check", m.data_dir], ["salvage", m.data_dir, "--to", m.scratch + "/new"]:
-            run = utl(*command)
+            run = utl_json(*command)
             self.assertEqual(run.returncode, 1)
             self.assertIn("a member runs on", run.stderr)
         self.assertFalse(os.path.exists(m.scratch + "/new"))
@@ -118,7 +118,7 @@ class SalvageTest(ProcessesTest):
                           stderr=subprocess.DEVNULL, check=False).returncode != 0:
             self.skipTest("mount is not allowed here")
         self.addCleanup(subprocess.run, ["umount", small], check=True)
-        run = utl("salvage", m.data_dir, "--to", os.path.join(small, "new"))
+        run = utl_json("salvage", m.data_dir, "--to", os.path.join(small, "new"))
         self.assertEqual(run.returncode, 1)
         self.assertIn("No space left on device", run.stderr)
         self.assertEqual(os.listdir(small), [])

@@ -10,7 +10,6 @@ import os
 import random
 import shutil
 import sys
-import threading
 import time
 import unittest
 from unittest import mock
@@ -22,37 +21,16 @@ import logins
 import s3_mock
 from archive_case import ArchiveTest, backup_metric
 from backup_case import KEYS
+from checked_writer import CheckedWriter
 
 ARGS = argparse.Namespace()
 
 
-class Writers:
-    """Puts of new keys, `per_second` at most. `acknowledged` has the time and the revision of
-    each."""
-
-    def __init__(self, clients, per_second):
-        self.acknowledged = []
-        self._over = threading.Event()
-        self._threads = [threading.Thread(target=self._write, args=(one, len(clients) / per_second),
-                                          daemon=True) for one in clients]
-        for thread in self._threads:
-            thread.start()
-
-    def _write(self, client, interval):
-        due = time.monotonic()
-        while not self._over.wait(max(0, due - time.monotonic())):
-            due = max(due + interval, time.monotonic() - 0.1)
-            with contextlib.suppress(grpc.RpcError):
-                revision = client.put(os.urandom(8), bytes(256)).header.revision
-                self.acknowledged.append((time.monotonic(), revision))
-
-    def stop(self):
-        self._over.set()
-        for thread in self._threads:
-            thread.join()
-
-
 class ShippingChaosTest(ArchiveTest):
+
+    def write_through(self, clients, per_second):
+        return self.enterContext(CheckedWriter.through(
+            clients, per_second, pair=lambda _: (os.urandom(8), bytes(256))))
 
     def random_request(self, client, rng):
         key, other = rng.sample(KEYS, 2)
@@ -103,8 +81,7 @@ class ShippingChaosTest(ArchiveTest):
         faults = [s3_mock.DROP, s3_mock.LOSE_ANSWER, s3_mock.CUT, s3_mock.error(403, "Denied"),
                   s3_mock.error(503, "SlowDown")]
         store.choose = lambda request: random.choice(faults) if random.random() < 0.1 else None
-        writers = Writers(list(self.clients.values()), per_second=30)
-        self.addCleanup(writers.stop)
+        writer = self.write_through(self.clients.values(), per_second=30)
         hashes = {}
         for _ in range(ARGS.kills):
             self.work(cluster, rng, hashes)
@@ -117,7 +94,8 @@ class ShippingChaosTest(ArchiveTest):
             with contextlib.suppress(grpc.RpcError):
                 self.clients[self.leader_of(cluster)].MoveLeader(
                     api.message("MoveLeaderRequest")(targetID=target), timeout=10)
-        writers.stop()
+        writer.wait_for(1)
+        writer.stop()
         store.choose = lambda request: None
         last = self.put_somewhere(cluster.members, b"last", b"").header.revision
         self.until("the last write is shipped",
@@ -137,19 +115,18 @@ class ShippingChaosTest(ArchiveTest):
         cluster = self.started(3, "--backup-url", self.url)
         leader = self.leader_of(cluster)
         self.await_backup(leader, 1)
-        writers = Writers([self.client(m) for m in cluster.members * 8], per_second=1000)
-        self.addCleanup(writers.stop)
-        self.until("writes", lambda: len(writers.acknowledged) > 500 * ARGS.kills, seconds=600)
+        writer = self.write_through([self.client(m) for m in cluster.members * 8], per_second=1000)
+        writer.wait_for(500 * ARGS.kills + 1, seconds=600)
         killed = time.monotonic()
         for m in cluster.members:
             m.process.kill()
-        writers.stop()
+        writer.stop()
         for m in cluster.members:
             m.wait()
             shutil.rmtree(m.data_dir)
         _, restored = self.hash_of(self.restore_file())
-        times = [when for when, _ in writers.acknowledged]
-        lost = [when for when, revision in writers.acknowledged if revision > restored]
+        times = [write.time for write in writer.acknowledged()]
+        lost = [write.time for write in writer.acknowledged() if write.revision > restored]
         seconds = killed - min(lost, default=killed)
         print(f"{len(times) / (killed - min(times)):.0f} writes a second; the last {len(lost)} "
               f"are missing, of {seconds:.2f} s")

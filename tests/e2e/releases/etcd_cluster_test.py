@@ -5,9 +5,7 @@ import json
 import os
 import re
 import shutil
-import subprocess
 import tempfile
-import threading
 import unittest
 import urllib.error
 import urllib.request
@@ -21,7 +19,8 @@ import certificates
 import logins
 import member
 from chaos_case import STEADY_TICKS
-from etcdctl import Etcdctl
+from checked_writer import CheckedWriter
+from etcdctl import Etcdctl, etcd_version
 
 _FLAG = "--experimental-join-etcd-cluster"
 # The release that etcdd was tested with; another one is refused.
@@ -32,43 +31,6 @@ _ENTRIES_KEPT = 5000
 # Members may come at once, and not only when the others have been connected for five seconds.
 _ETCD_FLAGS = (*STEADY_TICKS, "--snapshot-count", "100",
                "--experimental-corrupt-check-time", "300ms", "--strict-reconfig-check=false")
-
-
-def etcd_version():
-    path = member.installed("etcd")
-    if not path or not member.installed("etcdctl"):
-        return None
-    said = subprocess.run([path, "--version"], stdout=subprocess.PIPE, encoding="utf-8", check=True)
-    return re.search(r"etcd Version: (\S+)", said.stdout).group(1)
-
-
-class Load:
-    """One client that puts, through whichever of the members takes it, until it is stopped.
-    `token`: of the user in whose name."""
-
-    def __init__(self, members, token=None):
-        self.members = list(members)
-        self.token = token
-        self.acknowledged = 0  # the value of `load` is at least this
-        self._over = threading.Event()
-        self._thread = threading.Thread(target=self._run)
-        self._thread.start()
-
-    def _run(self):
-        clients = [api.Client(m.endpoint) for m in self.members]
-        while not self._over.wait(0.002):
-            put = api.PutRequest(key=b"load", value=b"%d" % (self.acknowledged + 1))
-            try:
-                clients[0].Put(put, timeout=2, metadata=self.token)
-                self.acknowledged += 1
-            except grpc.RpcError:
-                clients.append(clients.pop(0))
-        for client in clients:
-            client.close()
-
-    def stop(self):
-        self._over.set()
-        self._thread.join()
 
 
 @unittest.skipUnless(etcd_version() == _TESTED, f"etcd {_TESTED} is not installed")
@@ -91,9 +53,10 @@ class EtcdClusterTest(case.ProcessesTest):
         return cluster, client
 
     def load(self, members, token=None):
-        load = Load(members, token)
-        self.addCleanup(load.stop)
-        return load
+        """Overwrites one key through whichever member takes it, as the user of `token`."""
+        return self.enterContext(CheckedWriter(
+            [list(members)], 300, connect=lambda m: api.Client(m.endpoint, 2, token),
+            pair=lambda number: (b"load", b"%d" % number)))
 
     def ctl(self, of, *arguments):
         """What etcdctl prints once its request is granted: a learner may not be ready yet."""
@@ -179,7 +142,7 @@ class EtcdClusterTest(case.ProcessesTest):
         joiner.args.append("--force-new-cluster")
         joiner.start()
         ours = self.connect(joiner)
-        self.assertEqual(ours.value(b"load"), b"%d" % load.acknowledged)
+        load.check(ours)
         self.assertEqual(ours.put(b"first", b"of etcdd").header.revision, last + 1)
         self.until("a version of its own", lambda: self.version_of(joiner) == "3.7.0")
 
@@ -247,7 +210,7 @@ class EtcdClusterTest(case.ProcessesTest):
         leader = self.leader_among(etcds)
         leader.kill()
         load = self.load(etcds, token)
-        self.until("writes with etcdd's vote", lambda: load.acknowledged > 20)
+        self.until("writes with etcdd's vote", lambda: load.count() > 20)
         joiner.kill()
         leader.start()
         joiner.start()

@@ -13,15 +13,16 @@ import os
 import shutil
 import statistics
 import tempfile
+import time
 
 import grpc
 
 import api
 import logins
 import mixed_case
+from application import Application
 from chaos_case import SLOW
 from mixed_case import ETCD_FLAGS, MixedCase, kind_of
-from steady_load import SteadyLoad
 
 _ROUNDS = mixed_case.option("--rounds", 1)
 # One of twenty is a Txn.
@@ -44,8 +45,8 @@ class LiveChangeTest(MixedCase):
         first = self.clients[self.three.members[0]]
         logins.turn_on(first, "alice")
         self.root = logins.log_in(first, "root")
-        self.load = SteadyLoad(self.three.members, self.root, logins.log_in(first, "alice"),
-                               _WRITES_PER_SECOND)
+        self.load = Application(self.three.members, self.root, logins.log_in(first, "alice"),
+                                _WRITES_PER_SECOND)
         self.addCleanup(self.load.stop)
         self.guests = 0
         for m in self.three.members:
@@ -115,14 +116,14 @@ class LiveChangeTest(MixedCase):
 
     def each_member(self, step):
         """Returns the longest pause."""
+        began = time.monotonic()
         for m in list(self.three.members):
             changed = step(m)
-            enough = self.load.acknowledged() + 200
-            self.until("writes", lambda enough=enough: self.load.acknowledged() > enough)
+            self.load.writer.wait_for(201)
             self.replace_guest(changed)
             with self.load.comparing:
                 self.until("hashes", lambda: self.compare(self.three.members) or True)
-        return self.load.take_longest_pause()
+        return self.load.writer.longest_gap(since=began)
 
     def test_there_and_back(self):
         pauses = collections.defaultdict(list)
@@ -132,8 +133,8 @@ class LiveChangeTest(MixedCase):
                 pauses[step.__name__].append(self.each_member(step))
             self.load.check(self.until)
         self.until("a compaction", lambda: self.load.compactions > 0)
-        print(f"\netcd {self.release}, {_ROUNDS} rounds: {self.load.acknowledged()} writes, "
-              f"{self.load.per_second():.0f} a second, {self.load.compactions} compactions")
+        print(f"\netcd {self.release}, {_ROUNDS} rounds: {self.load.writer.count()} writes, "
+              f"{self.load.writer.rate():.0f} a second, {self.load.compactions} compactions")
         for name, seconds in pauses.items():
             print(f"{name}: longest pause of a round: median {statistics.median(seconds):.2f} s, "
                   f"at most {max(seconds):.2f} s", flush=True)

@@ -18,7 +18,7 @@ import member
 import mixed_case
 from chaos_case import STEADY_TICKS
 from encodings_of import STYLES, Encoder
-from etcd_cluster_test import etcd_version
+from etcdctl import etcd_version
 from mixed_case import MixedCase, kind_of
 
 _SEED = mixed_case.option("--seed", random.SystemRandom().randrange(1 << 20))

@@ -19,12 +19,15 @@ import sys
 import time
 
 import evidence
+import masks
 import member
 import mixed_case
 import mixed_requests
+import wire
 from chaos_case import TICKS
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
-from mixed_requests import NOBODY, ROOT, Request, masks, rpc, wire
+from mixed_requests import NOBODY, ROOT, Request
+from wire import rpc
 
 _SECONDS = mixed_case.option("--seconds", 20)
 _SEED = mixed_case.option("--seed", random.SystemRandom().randrange(1 << 20))

@@ -2,8 +2,10 @@
 
 import os
 import pathlib
+import subprocess
 import unittest
 
+import member
 import released
 from archive_case import ArchiveTest
 
@@ -27,6 +29,20 @@ class OldArchiveTest(ArchiveTest):
             self.run_and_put(one, program, b"%d" % number)
         self.assertEqual(len(self.timelines()), 1)
         self.assertEqual(self.hash_of(self.restore_file())[1], 5)
+
+    def test_the_tool_of_release_1_2_0_restores_what_both_versions_have_uploaded(self):
+        one = self.member("--backup-url", self.url)
+        old = released.program("dd0a5ec8")
+        self.folder.joinpath(".unfinished").mkdir(parents=True)
+        for number, program in enumerate([old, one.program] * 2):
+            self.run_and_put(one, program, b"%d" % number)
+        self.assertEqual(len(self.timelines()), 1)
+        data_dir = self.path("restored")
+        subprocess.run([released.program("dd0a5ec8", "etcddutl"), "backup", "restore", self.url,
+                        "--keep-revision", "--data-dir", data_dir],
+                       check=True, timeout=member.PATIENCE_SECONDS)
+        restored = self.member(program=old, data_dir=data_dir).start()
+        self.assertEqual(self.facts(restored), self.facts(one.start()))
 
     def test_the_newest_timeline_goes_on_beside_one_without_a_key(self):
         one = self.member("--backup-url", self.url)

@@ -137,5 +137,9 @@ class FeaturesOfRelease110Test(FeaturesOfRelease100Test):
     commit = "af3e69cc"
 
 
+class FeaturesOfRelease120Test(FeaturesOfRelease100Test):
+    commit = "dd0a5ec8"
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -1,4 +1,4 @@
-"""Releases with an older RocksDB continue a directory that the program under test has left, and
+"""Earlier releases continue a directory that the program under test has left, and
 the program continues theirs. The member is alone, so no peer can repair what it cannot read."""
 
 import itertools
@@ -23,6 +23,9 @@ class RollbackTest(UsageCase):
 
     def test_to_1_1_0(self):
         self.check_rollbacks(released.program("af3e69cc"))
+
+    def test_to_1_2_0(self):
+        self.check_rollbacks(released.program("dd0a5ec8"))
 
     def check_rollbacks(self, old):
         self.seeds = itertools.count()

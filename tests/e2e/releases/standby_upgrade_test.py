@@ -1,30 +1,30 @@
-"""Three voters and a standby of 1.1.0, with auto, a peer secret and an encrypted archive, get the
-program under test member by member while a client writes, and 1.1.0 again (docs/upgrades.md)."""
+"""Three voters and a standby of a release get the program under test, member by member, and then
+the release again (docs/upgrades.md). They use auto, a peer secret and an encrypted archive.
+A client writes meanwhile."""
 
-import concurrent.futures
-import itertools
 import os
 import pathlib
-import threading
 import unittest
-
-import grpc
 
 import api
 import member
 import released
 from archive_case import ArchiveTest, backup_metric
 from chaos_case import TICKS
+from checked_writer import CheckedWriter
 from http_pages import fetch
-
-RELEASE_1_1_0 = "af3e69cc"
 
 
 class StandbyUpgradeTest(ArchiveTest):
-    def test_up_and_down(self):
-        old = released.program(RELEASE_1_1_0)
+    def test_from_1_1_0(self):
+        self.up_and_down(released.program("af3e69cc"))
+
+    def test_from_1_2_0(self):
+        self.up_and_down(released.program("dd0a5ec8"))
+
+    def up_and_down(self, old):
         self.start_cluster(old)
-        self.start_writer()
+        self.writer = self.enterContext(CheckedWriter([self.members], 50, rotates=True))
         self.lead_and_upload(self.voters[-1])
         for program in member.etcdd_binary(), old:
             # Each release leads voters and a standby of the other, and continues its archive.
@@ -32,10 +32,10 @@ class StandbyUpgradeTest(ArchiveTest):
                 self.change(m, program)
                 self.lead_and_upload(m)
             self.change(self.standby, program)
-        self.stop_writer()
+        self.writer.stop()
         self.same_hashes(self.voters)
         for m in self.members:
-            self.await_revision(m, self.acknowledged[-1][2])
+            self.await_revision(m, self.last_revision())
             self.assert_has_all_writes(m)
         self.assert_archive_is_whole()
         for m in self.members:
@@ -69,33 +69,13 @@ class StandbyUpgradeTest(ArchiveTest):
         """A member logs an error when await_ready asks too early."""
         self.assertEqual([line for line in m.errors() if line.get("path") != "/readyz"], [], m.name)
 
-    def start_writer(self):
-        self.acknowledged = []  # (key, value, revision)
-        self.stopping = threading.Event()
-        self.writer = self.enterContext(concurrent.futures.ThreadPoolExecutor()).submit(self.write)
-        self.addCleanup(self.stopping.set)
-
-    def write(self):
-        """Puts a new key through each member in turn."""
-        for number, m in enumerate(itertools.cycle(self.members)):
-            if self.stopping.wait(0.02):
-                return
-            pair = b"key/%d" % number, b"value %d" % number
-            try:
-                with api.Client(m.endpoint, timeout_seconds=5) as client:
-                    self.acknowledged.append((*pair, client.put(*pair).header.revision))
-            except grpc.RpcError:
-                continue
-
-    def stop_writer(self):
-        self.stopping.set()
-        self.writer.result()
+    def last_revision(self):
+        return self.writer.acknowledged()[-1].revision
 
     def await_writes(self):
         """Returns the revision of the last one."""
-        wanted = len(self.acknowledged) + 10
-        self.until("more writes", lambda: len(self.acknowledged) >= wanted)
-        return self.acknowledged[-1][2]
+        self.writer.wait_for(10)
+        return self.last_revision()
 
     def change(self, m, program):
         self.assertEqual(m.terminate(), 0, m.name)
@@ -136,13 +116,11 @@ class StandbyUpgradeTest(ArchiveTest):
         self.assert_all_follow()
 
     def assert_has_all_writes(self, m):
-        reply = self.client(m).get(b"\0", range_end=b"\0", serializable=True)
-        stored = {(pair.key, pair.value, pair.mod_revision) for pair in reply.kvs}
-        self.assertEqual(set(self.acknowledged) - stored, set())
+        self.writer.check(self.client(m), serializable=True)
 
     def assert_archive_is_whole(self):
         self.until("the last upload", lambda: any(
-            backup_metric(m, "revision") >= self.acknowledged[-1][2] for m in self.members))
+            backup_metric(m, "revision") >= self.last_revision() for m in self.members))
         timelines = self.timelines()
         self.assertEqual([(one["gaps"], [span["from"]["revision"] for span in one["restorable"]])
                           for one in timelines], [([], [1])], timelines)

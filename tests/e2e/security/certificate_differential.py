@@ -18,7 +18,7 @@ from pathlib import Path
 
 import certificate_table as table
 import member
-from certificate_rules_test import Workshop, context
+from certificate_workshop import Workshop, context
 
 _AUTHORITIES = 24
 _NAMES = ["DNS:good.test", "DNS:a.good.test", "DNS:*.good.test", "DNS:bad.test", "DNS:*.test",

@@ -34,6 +34,24 @@ class DatabaseSizeTest(AgeingCase):
         self.until("a smaller size", lambda: self.clients[away].status().dbSize < 12 * MIB)
         self.await_cleanup(away, 2 * MIB)
 
+    def test_neither_a_snapshot_nor_a_defrag_changes_the_size_of_similar_values(self):
+        def has_written_size():
+            return abs(self.clients[away].status().dbSize / self.quota - 0.7) < 0.02
+
+        self.begin(Load(20, 16, share=0), 16 * MIB, 256 * MIB,
+                   flags=["--snapshot-count=10", "--snapshot-catchup-entries=5"])
+        away, common = self.others[0], self.rng.randbytes(4200)
+        away.kill()
+        self.write((b"/%d" % n, common + self.rng.randbytes(100)) for n in range(2700))
+        self.defragment(self.oldest)
+        away.start().wait_for_log("applied snapshot")
+        self.until("the size of the written data", has_written_size)
+        self.delete_keys([b"/0", b"/1000"])
+        self.compact()
+        self.same_hashes(self.members)
+        self.defragment(away)
+        self.assertTrue(has_written_size())
+
     def test_garbage_of_compressed_values_does_not_fill_the_quota(self):
         # After compression, the keys take two thirds of the quota.
         self.begin(Load(20, 2000, compression=2, share=1.28), 96 * MIB, 256 * MIB, size=1,

@@ -40,8 +40,9 @@ def pair_at(revision):
             random.Random(revision).randbytes(5000 if revision % 3 == 0 else 100))
 
 
-class Writer:
-    """The only client that writes, so the revision tells what a member must hold."""
+class RevisionModel:
+    """Makes the same requests in each run, so that a fault finds its call again. Nobody else
+    writes, so the revision tells what a member must hold."""
 
     def __init__(self, revision=1):
         self.revision = revision  # acknowledged
@@ -144,13 +145,13 @@ class DiskFaultsTest(case.ProcessesTest):
             disk = FaultyDisk(m)
             if sample:
                 subprocess.run(["cp", "-a", "--sparse=always", sample, m.data_dir], check=True)
-            writer = Writer(revision)
-            result = self.live_through(disk, fault, writer.work)
+            model = RevisionModel(revision)
+            result = self.live_through(disk, fault, model.work)
             self.start_again(m, fault)
             with api.Client(m.endpoint) as client:
-                writer.check(client)
+                model.check(client)
                 client.hash_kv()  # reads every record
-                writer.write(client, 1)
+                model.write(client, 1)
             return result
 
     def test_a_new_member(self):
@@ -158,11 +159,11 @@ class DiskFaultsTest(case.ProcessesTest):
 
     def test_a_member_that_starts_after_a_crash(self):
         sample = self.member(*_FLAGS).start()
-        writer = Writer()
-        writer.work(self.client(sample))
+        model = RevisionModel()
+        model.work(self.client(sample))
         sample.kill()
         self.try_all(lambda fault: self.alone(fault, sample=sample.data_dir,
-                                              revision=writer.revision))
+                                              revision=model.revision))
 
     def test_a_member_that_receives_an_image(self):
         """It is a learner, so that the leader goes on without it."""
@@ -173,17 +174,17 @@ class DiskFaultsTest(case.ProcessesTest):
         self.clients[leader].MemberAdd(api.message("MemberAddRequest")(
             peerURLs=[learner.peer_url], isLearner=True), timeout=20)
         learner.start()
-        writer = Writer()
+        model = RevisionModel()
 
         def check(client):
-            writer.check(client, serializable=True)
+            model.check(client, serializable=True)
 
         def trial(fault):
             learner.kill()
             # A restart makes the leader forget the entries that it kept for the learner.
             leader.kill()
             with api.Client(leader.start().endpoint) as client:
-                writer.work(client)
+                model.work(client)
             self.until("a short log", lambda: "saved snapshot" in leader.messages())
             result = self.live_through(disk, fault, check)
             if fault is None:
@@ -199,9 +200,9 @@ class DiskFaultsTest(case.ProcessesTest):
         m = cluster.members[0]
         disk = FaultyDisk(m)
         cluster.start()
-        writer = Writer()
+        model = RevisionModel()
         client = self.client(m)
-        writer.write(client, 10)
+        model.write(client, 10)
         old_id = client.status().header.member_id
         m.terminate()
         disk.launch(Fault(faulty_disk.ERROR, "read ./data/member/wal/N-N.wal", 1))
@@ -210,7 +211,7 @@ class DiskFaultsTest(case.ProcessesTest):
         disk.launch(None)
         m.wait_for_log(m.ready)
         self.assertEqual(client.status().header.member_id, old_id)
-        writer.check(client)
+        model.check(client)
 
     def test_the_disk_loses_what_was_not_synced(self):
         """Otherwise the other tests would prove nothing."""

@@ -28,20 +28,14 @@ class FullDiskTest(DoctorCase):
     def enlarge(self, directory):
         subprocess.run(["mount", "-o", "remount,size=2g", directory], check=True)
 
-    def put_until_refused(self, client, value_bytes, key_bytes=8, leader_may_change=False):
+    def put_until_refused(self, client, value_bytes, key_bytes=8):
         """Returns the number of acknowledged puts, all to new keys."""
         def write(_):
             count, value = 0, os.urandom(value_bytes)
-            timeouts_left = 2 if leader_may_change else 0
             with self.assertRaisesRegex(grpc.RpcError, "database space exceeded"):
                 while True:
-                    try:
-                        client.put(b"k" + os.urandom(key_bytes), value)
-                        count += 1
-                    except grpc.RpcError as error:
-                        if error.code() != grpc.StatusCode.UNAVAILABLE or timeouts_left == 0:
-                            raise
-                        timeouts_left -= 1
+                    client.put(b"k" + os.urandom(key_bytes), value)
+                    count += 1
             return count
         with concurrent.futures.ThreadPoolExecutor(16) as writers:
             return sum(writers.map(write, range(16)))
@@ -153,10 +147,8 @@ class FullDiskTest(DoctorCase):
         self.mount(second.data_dir, 150)
         self.clients = {m: self.client(m) for m in cluster.start().members}
         client = self.clients[large]
-        taken = self.put_until_refused(client, 20_000, leader_may_change=True)
-        self.assertGreater(taken * 20_000, 30 << 20)
-        alarms = self.until("the alarm", lambda: client.alarm().alarms)
-        self.assertEqual([alarm.memberID for alarm in alarms],
+        self.assertGreater(self.put_until_refused(client, 20_000) * 20_000, 30 << 20)
+        self.assertEqual([alarm.memberID for alarm in client.alarm().alarms],
                          [self.clients[second].status().header.member_id])
         client.delete(b"none")
         for m in first, second:

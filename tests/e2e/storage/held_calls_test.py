@@ -16,7 +16,9 @@ from http_pages import fetch
 # A put needs these threads: the loop, its sockets and the WAL.
 FOREGROUND = {"etcdd", "etcdd-standin", "io", "etcdd-wal", "etcdd-walnext"}
 # Mutexes, clocks and the allocator make these calls under any lock. None waits for a device.
-NOT_HELD = {"futex", "sched_yield", "clock_nanosleep", "restart_syscall",
+# Abseil blocks signals and reads the priority when a thread first waits, also under a lock.
+NOT_HELD = {"futex", "sched_yield", "rt_sigprocmask", "sched_getparam", "sched_getscheduler",
+            "clock_nanosleep", "restart_syscall",
             "clock_gettime", "gettimeofday", "getcpu", "getpid", "gettid",
             "mmap", "munmap", "madvise", "mprotect", "brk"}
 # The first wakes the loop. Abseil reads the second once, at the first contended mutex.
@@ -35,6 +37,7 @@ class HeldCallsTest(ClusterTest):
         self.writer = self.client(self.one)
         self.writer.put(b"probe", b"")
         self.passed = set()
+        self.held = []
         self.tracer = Tracer(self.one.process.pid, lambda name: name not in FOREGROUND, self.hold)
         self.addCleanup(self.tracer.join)
         self.addCleanup(self.one.kill)
@@ -43,12 +46,15 @@ class HeldCallsTest(ClusterTest):
     def hold(self, call):
         if call in self.passed or call.name in NOT_HELD or call.file.startswith(NOT_HELD_FILES):
             return
+        self.held.append(call)
         try:
             # Only some puts take RocksDB's mutex. The loop always takes it for the metrics.
             self.assertEqual(fetch(self.one.port, "/metrics")[0], 200)
             self.writer.put(b"probe", b"")
         except Exception as error:
-            raise AssertionError(f"no answer during {call}: {error}") from error
+            # The cause can be any of them, not only the one whose request timed out first.
+            raise AssertionError(f"no answer during {self.held}: {error}") from error
+        self.held.remove(call)
         self.passed.add(call)
 
     def expect(self, what, condition):

@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import time
 import unittest
 
 import grpc
@@ -14,6 +15,7 @@ import member
 import released
 
 QUOTA = 8 << 20
+OVERSHOOT_MAX = QUOTA // 10
 ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
 
 
@@ -68,6 +70,22 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
         # The other two are a quorum, and take any number of puts while the small one lags.
         over = member.deadline()
         self.fill(second, goes_on=lambda _: not over())
+        self.assertEqual(self.alarms(second), {small.status().header.member_id})
+
+    def test_a_member_that_keeps_up_raises_it_near_its_quota(self):
+        small, second, _ = self.run_cluster(self.one_small_of_three())
+        value_bytes, written = 50_000, 0
+        with self.assertRaisesRegex(grpc.RpcError, "database space exceeded"):
+            while written + value_bytes < QUOTA + OVERSHOOT_MAX:
+                second.put(b"k", os.urandom(value_bytes))
+                written += value_bytes
+                small.get(b"none")  # returns when the small member has applied the put
+            # The alarm follows a tick. Empty puts wait for it, so a slow machine adds no data.
+            over = member.deadline()
+            while not over():
+                second.put(b"k", b"")
+                time.sleep(0.1)
+        self.assertGreater(written, QUOTA * 0.9)
         self.assertEqual(self.alarms(second), {small.status().header.member_id})
 
     def test_automatic_compaction_ends_it(self):

@@ -1,4 +1,5 @@
-"""Power cuts on real file systems, during writes, compactions, snapshots and starts.
+"""Power cuts on real file systems, during writes, compactions, snapshots and starts, and after
+failed syncs.
 
 After each cut the members start by themselves, report no damage, and have every acknowledged write.
 The seed fixes the choices, not the timing.
@@ -6,9 +7,11 @@ The seed fixes the choices, not the timing.
 
 import argparse
 import concurrent.futures
+import contextlib
 import functools
 import itertools
 import random
+import re
 import signal
 import sys
 import threading
@@ -34,8 +37,9 @@ FLAGS = ["--snapshot-count=50", "--snapshot-catchup-entries=10", "--max-wals=1",
 VALUE_BYTES = [100] * 10 + [3000] * 5 + [30_000] * 4 + [1_000_000]
 
 
-class Writer:
-    """The only writer of some keys. A key's state is the checksum of its value, or None."""
+class KeyModel:
+    """Overwrites and deletes keys of its own, and knows which states each of them may have.
+    A state is the checksum of a value, or None."""
 
     def __init__(self, prefix, seed):
         self.rng = random.Random(seed)
@@ -84,9 +88,10 @@ def repeat(action, client, is_cut):
 
 class PowerCutTest(ProcessesTest):
 
-    def begin(self, kind, size, separate_wal, *flags):
+    def begin(self, kind, size, separate_wal, *flags, is_thin=False):
         self.rng = random.Random(f"{OPTIONS.seed} {self.id()}")
-        disks = [[loop_disk.LoopDisk(self, 1 << 30, kind) for _ in range(1 + separate_wal)]
+        make, room = (loop_disk.ThinDisk, 400 << 20) if is_thin else (loop_disk.LoopDisk, 1 << 30)
+        disks = [[make(self, room, kind) for _ in range(1 + separate_wal)]
                  for _ in range(size)]
         cluster = self.cluster(size, *FLAGS, *flags,
                                places=[{"data_dir": str(own[0].path / "data")} for own in disks])
@@ -98,7 +103,7 @@ class PowerCutTest(ProcessesTest):
             m.args += self.wal_flags[m]
         cluster.start()
         self.clients = {m: self.client(m) for m in self.members}
-        self.writers = [Writer(b"/%d/" % n, self.rng.random()) for n in range(3)]
+        self.models = [KeyModel(b"/%d/" % n, self.rng.random()) for n in range(3)]
 
     def cut(self, members):
         disks = [disk for m in members for disk in self.disks[m]]
@@ -115,13 +120,13 @@ class PowerCutTest(ProcessesTest):
 
     def cut_under_load(self, members, *more_actions):
         is_cut = threading.Event()
-        revision = self.writers[0].revision
+        revision = self.models[0].revision
         with concurrent.futures.ThreadPoolExecutor(4) as threads:
             running = [
                 threads.submit(repeat, action, self.clients[self.rng.choice(self.members)], is_cut)
-                for action in (*(writer.write for writer in self.writers), *more_actions)]
+                for action in (*(model.write for model in self.models), *more_actions)]
             try:
-                self.until("a write", lambda: self.writers[0].revision > revision)
+                self.until("a write", lambda: self.models[0].revision > revision)
                 time.sleep(self.rng.uniform(0, 1))
             finally:
                 is_cut.set()
@@ -136,8 +141,8 @@ class PowerCutTest(ProcessesTest):
             m.wait_for_log(m.ready)
             self.assertNotIn("damaged", m.log_text())
         self.leader_among(self.members)
-        for writer in self.writers:
-            self.assertEqual(writer.lost(self.clients[members[0]]), [])
+        for model in self.models:
+            self.assertEqual(model.lost(self.clients[members[0]]), [])
         self.same_hashes(self.members)
 
     def survive(self, kind, size, separate_wal):
@@ -159,6 +164,24 @@ class PowerCutTest(ProcessesTest):
             checked = utl("check", m.data_dir, *self.wal_flags[m])
             self.assertEqual(checked.returncode, 0, checked)
 
+    def survive_failed_syncs(self, kind, separate_wal):
+        """With a separate WAL, only the database and the other files fail."""
+        self.begin(kind, 1, separate_wal, is_thin=True)
+        [m] = self.members
+
+        def has_failed():
+            with contextlib.suppress(grpc.RpcError):
+                self.models[0].write(self.clients[m], threading.Event())
+            return re.search(r"(fdatasync|fsync|sync_file_range) /", m.log_text())
+
+        for _ in range(OPTIONS.rounds):
+            with self.disks[m][0].full_pool():
+                self.until("a failed sync", has_failed)
+                m.kill()
+            self.recover([m])
+            self.cut_under_load([m])
+            self.recover([m])
+
     def test_a_member_that_does_not_sync_fails(self):
         self.begin("ext4", 1, False, "--unsafe-no-fsync")
         self.cut_under_load(self.members)
@@ -168,6 +191,9 @@ class PowerCutTest(ProcessesTest):
 for case in itertools.product(loop_disk.KINDS, (1, 3), (False, True)):
     setattr(PowerCutTest, f"test_{case[0]}_{case[1]}{'_wal_dir' * case[2]}",
             functools.partialmethod(PowerCutTest.survive, *case))
+for case in itertools.product(loop_disk.KINDS, (False, True)):
+    setattr(PowerCutTest, f"test_failed_syncs_{case[0]}{'_wal_dir' * case[1]}",
+            functools.partialmethod(PowerCutTest.survive_failed_syncs, *case))
 
 if __name__ == "__main__":
     unittest.main()

@@ -119,6 +119,12 @@ class VolumesTest(backup_case.BackupTest, RepairCase):
                 self.assert_stops(m, f"{point}/ is in /etc/systemd/system/my.mount but is not")
                 self.assertEqual(os.listdir(point), [])
                 self.mount("--bind", point, point)
+                m.start().terminate()
+                subprocess.run(["umount", point], check=True)
+                self.assert_stops(m, "is not mounted")  # its files have no write
+                with open(etc + "/fstab", "w", encoding="ascii") as fstab:
+                    fstab.write(f"/dev/absent {top} ext4 nofail\n")
+                self.mount("--bind", point, point)
                 self.client(m.start()).put(b"k", b"v")
                 m.terminate()
                 subprocess.run(["umount", point], check=True)  # the files stay

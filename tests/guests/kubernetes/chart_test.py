@@ -9,8 +9,6 @@ import re
 
 import yaml
 
-import node_case
-
 import clients
 import cluster
 import guest
@@ -19,6 +17,7 @@ import kube
 import kubelet
 import member
 import node
+import node_case
 import pods
 from manual import page
 from node_case import until
@@ -110,16 +109,15 @@ class ChartTest(node_case.NodeTest):
         return [each.ID for each in clients.members(self.pods()[0], self.find)]
 
     def start_writer(self):
-        self.writer = clients.Writer(lambda: [pod for pod in self.pods() if pod.ready], self.find,
-                                     pause_seconds=2)
-        self.addCleanup(self.writer.stop)
+        self.writer = self.enterContext(clients.start_writer(
+            lambda: [pod for pod in self.pods() if pod.ready], self.find, pause_seconds=2))
 
     def await_ready(self, count=3):
         until("ready pods", lambda: [pod.ready for pod in self.pods()] == [True] * count)
 
     def check(self, count=3):
         self.await_ready(count)
-        self.writer.check(self.pods())
+        clients.check_release(self.writer, self.pods(), self.find)
 
     def install(self):
         self.enforce("restricted")
@@ -162,8 +160,7 @@ class ChartTest(node_case.NodeTest):
         until("its restart", lambda: self.pods()[2].restarts)
         self.await_ready()
         self.assertEqual([pod.restarts for pod in self.pods()], [0, 0, 1])
-        self.assertLessEqual(set(self.writer.acknowledged),
-                             clients.stored(self.pods()[2], self.find))
+        clients.check_writes(self.writer, self.pods()[2], self.find)
 
     def restore(self):
         def archived():
@@ -171,15 +168,15 @@ class ChartTest(node_case.NodeTest):
                 "kubectl exec etcd-0 -- etcddutl backup list file:///backups/etcd")
             return max(map(int, re.findall(r"to revision (\d+)", listed)), default=0)
         self.writer.stop()
-        written, before = self.writer.acknowledged, self.member_ids()
-        until("all writes in the archive", lambda: archived() >= written[-1][1])
+        last, before = self.writer.acknowledged()[-1], self.member_ids()
+        until("all writes in the archive", lambda: archived() >= last.revision)
         for name in "efg":
             self.add_volume(name)
         self.follow(self.below("Restore"), self.desk)
         self.await_ready()
         self.assertNotEqual(self.member_ids(), before)
         for pod in self.pods():
-            self.assertLessEqual(set(written), clients.stored(pod, self.find))
+            clients.check_writes(self.writer, pod, self.find)
 
     def shrink_and_uninstall(self):
         self.start_writer()

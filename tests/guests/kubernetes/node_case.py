@@ -1,25 +1,19 @@
-"""The base of the tests that follow a page on a node.
-
-Import it first: it makes the modules of tests/guests, tests/chart and tests/ecosystem importable.
-"""
+"""The base of the tests that follow a page on a node."""
 
 import re
-import sys
 import tempfile
 import time
 import unittest
 import uuid
 
+import guest
+import guest_image
 import image
+import image_registry
+import kube
 import member
+import node
 from manual import machine, page, reader
-
-sys.path += [str(page.ROOT / "tests" / name) for name in ("guests", "chart", "ecosystem")]
-import guest  # noqa: E402
-import guest_image  # noqa: E402
-import image_registry  # noqa: E402
-import kube  # noqa: E402
-import node  # noqa: E402
 
 # The tools' default timeouts are too short for an emulated machine on a busy host.
 _TIMED_OUT = re.compile("deadline exceeded|timed out")

@@ -6,14 +6,13 @@ import pathlib
 
 import yaml
 
-import node_case
-
 import backup_case
 import certificates
 import image
 import kube
 import member
 import node
+import node_case
 from manual import machine, reader
 from node_case import until
 

@@ -1,4 +1,4 @@
-#include "server/datadir/replace_member.h"
+#include "server/datadir/set_aside.h"
 
 #include <gtest/gtest.h>
 
@@ -81,6 +81,22 @@ TEST_F(ReplaceMemberTest, NoCrashLosesAnOldFileOrLetsAPartOfAMemberStart) {
       EXPECT_TRUE(Holds("/data/member", "new"));
       EXPECT_TRUE(Holds("/data/member.replaced.1", "old"));
     }
+  }
+}
+
+TEST_F(ReplaceMemberTest, SettingAsideCanBeRepeatedAfterAnyCrash) {
+  bool done = false;
+  for (uint64_t changes = 0; !done && !HasFailure(); ++changes) {
+    SCOPED_TRACE(changes);
+    ASSERT_TRUE(fs_.RemoveTree("/data").ok() && WriteMember(dir_, "old").ok());
+    fs_.SyncAll();
+    fs_.PowerOffAfter(changes);
+    done = server::SetAsideMember(fs_, dir_).ok();
+    fs_.Crash();
+    if (!Holds("/data/member.replaced.1", "old")) ExpectNoPartOfAMemberStarts();
+    ASSERT_EQ(server::SetAsideMember(fs_, dir_).status(), absl::OkStatus());
+    EXPECT_TRUE(Holds("/data/member.replaced.1", "old"));
+    EXPECT_EQ(server::InspectDataDir(fs_, dir_)->kind, server::DataDirKind::kEmpty);
   }
 }
 

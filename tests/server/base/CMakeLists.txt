@@ -33,6 +33,7 @@ etcdd_test(
     utf8_test.cc
     write_pacer_test.cc
     log_sampler_test.cc
+    disk_budget_test.cc
   DEPENDS
     etcdd_base
     etcdd_os

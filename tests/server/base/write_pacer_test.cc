@@ -5,6 +5,7 @@
 #include "gtest/gtest.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
+#include "server/base/random.h"
 #include "tests/support/temp_dir.h"
 
 namespace etcdd::base {
@@ -23,16 +24,18 @@ struct SharedDisk {
   double RunForAMinute() {
     WritePacer pacer;
     WalSyncs wal;
-    absl::Duration next_sync;
+    absl::Duration next_sync = -absl::Minutes(1);
     double written = 0;
     for (absl::Duration now; now < absl::Minutes(1); written += kPieceBytes) {
       while (next_sync <= now) {
-        const absl::Duration end = Write(next_sync, 10'000) + latency;
+        const absl::Duration end =
+            Write(next_sync, 10'000) + latency + jitter * (MixBits(wal.bytes) % 101) / 100;
         wal.Add(next_sync, end, 10'000);
         longest_sync = std::max(longest_sync, end - next_sync);
         next_sync = std::max(end, next_sync + absl::Milliseconds(5));
       }
       Write(now, kPieceBytes);
+      wal.last_job_step = now;
       now += pacer.NextDelay(kPieceBytes, now, wal) + absl::Microseconds(10);
     }
     return written / 60e6;
@@ -40,7 +43,8 @@ struct SharedDisk {
 
   double mbps = 0;
   absl::Duration latency = absl::Microseconds(500);
-  absl::Duration free_at = absl::ZeroDuration();
+  absl::Duration jitter = absl::ZeroDuration();  // a sync takes up to so much longer
+  absl::Duration free_at = -absl::InfiniteDuration();
   absl::Duration longest_sync = absl::ZeroDuration();
 };
 
@@ -51,6 +55,14 @@ TEST(WritePacer, UsesMuchOfAnyDiskAndKeepsSyncsShort) {
       EXPECT_GT(disk.RunForAMinute(), mbps / 3) << mbps << " " << latency_ms;
       EXPECT_LT(disk.longest_sync, absl::Milliseconds(100)) << mbps << " " << latency_ms;
     }
+  }
+}
+
+TEST(WritePacer, DoesNotTakeTheDisksJitterForItsOwnEffect) {
+  for (const int jitter_ms : {20, 300}) {
+    SharedDisk disk{.mbps = 125, .jitter = absl::Milliseconds(jitter_ms)};
+    EXPECT_GT(disk.RunForAMinute(), disk.mbps / 3) << jitter_ms;
+    EXPECT_LT(disk.longest_sync, 2 * disk.jitter + absl::Milliseconds(100)) << jitter_ms;
   }
 }
 

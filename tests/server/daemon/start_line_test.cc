@@ -13,9 +13,9 @@ using ::testing::HasSubstr;
 using ::testing::Not;
 
 std::string LinesOfQuota(int64_t configured_bytes) {
-  testing::internal::CaptureStderr();
+  ::testing::internal::CaptureStderr();
   LogQuota(configured_bytes);
-  return testing::internal::GetCapturedStderr();
+  return ::testing::internal::GetCapturedStderr();
 }
 
 TEST(StartLine, QuotaIsLoggedAsEtcdDoes) {

@@ -1,4 +1,4 @@
-#include "server/health/process/disk_loss.h"
+#include "server/daemon/health/disk_loss.h"
 
 #include <gtest/gtest.h>
 

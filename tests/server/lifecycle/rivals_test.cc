@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include "server/lifecycle/failover/sources.h"
+
 namespace etcdd::server {
 namespace {
 
@@ -71,6 +73,26 @@ TEST_F(RivalsTest, AClaimNeverSucceedsBesideAnother) {
   EXPECT_EQ(Claim(), absl::StatusCode::kFailedPrecondition);
   peer_.activity = Activity::kWaitsWithData;
   EXPECT_EQ(Claim(), absl::StatusCode::kOk);
+}
+
+TEST_F(RivalsTest, AStartAcceptsOnlyWhatThePlanHasSeen) {
+  ArchivedHistory archive;
+  archive.own = {.name = "own", .index = 60, .revision = 9, .term = 3};
+  NoteSources({peer_}, archive, &own_);
+  EXPECT_EQ(own_.raft_term, 3);
+  peer_.log_index = 500;  // of a deposed leader
+  EXPECT_TRUE(CheckNothingNew(own_, {peer_}, archive).ok());
+  ++archive.own->index;
+  EXPECT_FALSE(CheckNothingNew(own_, {}, archive).ok());
+  peer_.log_term = 3;
+  EXPECT_FALSE(CheckNothingNew(own_, {peer_}, {}).ok());
+}
+
+TEST_F(RivalsTest, ARecordOfRelease12KeepsItsBump) {
+  const auto record = ParseFailoverRecord("1 1000 1 4 7 100 2 2 50 9 0\n");
+  ASSERT_TRUE(record.has_value());
+  EXPECT_EQ(record->bump_step, 1000);
+  EXPECT_TRUE(CheckNothingNew(*record, {peer_}, {}).ok());
 }
 
 TEST_F(RivalsTest, ARecordCountsFromTheAppendToTheFirstElection) {

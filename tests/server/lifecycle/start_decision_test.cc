@@ -68,7 +68,7 @@ class StartDecisionTest : public ::testing::Test {
       return action == kWriteFailover && stage != Stage::kPrepared ? "it forces twice" : "";
     }
     if (action != kWriteFailover) return "";
-    if (!config_.force_new_cluster) return "it forces without the flag";
+    if (!facts_.obeys_force_flag) return "it forces without the flag";
     if (config_.IsAuto() && dir_.has_no_force_mark) return "it obeys a leftover flag";
     return facts_.failover_refusal == absl::OkStatus() ? "" : "it forces without a plan";
   }
@@ -87,7 +87,7 @@ class StartDecisionTest : public ::testing::Test {
     SetAlone(members > 0);
     dir_.members.has_writes = members < 2;
     config_.initial_cluster_state = take(2) == 1 ? "auto" : "new";
-    config_.force_new_cluster = take(2) == 1;
+    facts_.obeys_force_flag = take(2) == 1;
     SetFailover(take(kFailoverCases));
     const int applied = take(3);
     facts_.has_applied = applied == 2 ? std::nullopt : std::optional(applied == 1);
@@ -123,6 +123,10 @@ class StartDecisionTest : public ::testing::Test {
     if (opens && is_leftover) return "it opens leftover data";
     if (action == kDropHalfFounded && dir_.layout != Layout::kHalfFounded) return "it deletes data";
     if (action == kDropNote && dir_.note != Note::kOfOtherMember) return "it forgets a repair";
+    if (action == kRestart && dir_.note == Note::kRemoved && !dir_.failover &&
+        !facts_.obeys_force_flag) {
+      return "it serves after its removal";
+    }
     if (is_new && had_data) return "it starts empty in place of data";
     if (action == kStartAsListed && config_.IsAuto()) return "it founds without its peers";
     if (uses_log && (dir_.log == Log::kNone || dir_.log == Log::kLost)) return "it has no WAL";
@@ -130,7 +134,7 @@ class StartDecisionTest : public ::testing::Test {
     if (action == kWait && !is_leftover && !dir_.failover) return "a restart waits";
     const bool repeats = (action == kAskPeers && facts_.peers) ||
                          (action == kOpenDatabase && facts_.has_applied) ||
-                         (action == kIgnoreForce && !config_.force_new_cluster);
+                         (action == kIgnoreForce && !facts_.obeys_force_flag);
     return repeats ? "it repeats a step" : BrokenFailover(action);
   }
 
@@ -195,6 +199,16 @@ TEST_F(StartDecisionTest, AClusterOfOneWithDataGrowsOnlyBesideEmptyPeers) {
   EXPECT_EQ(Next(), kWait);
   peer.members.clear();
   peer.activity = membership::Activity::kWaitsWithData;
+  EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(StartDecisionTest, AClusterOfOneIgnoresAnUnusedOneAndWaitsForAPausedPeer) {
+  SetAlone(true);
+  SurveyedPeer& peer = Answers(0, Kind::kOtherCluster);
+  peer.members.pop_back();
+  peer.data = membership::DataStatus::kUnused;
+  EXPECT_EQ(Next(), kRestart);
+  facts_.peers->back().is_undecided = true;
   EXPECT_EQ(Next(), kWait);
 }
 

@@ -97,7 +97,7 @@ TEST_F(LeaderPriorityTest, ItMustBeHealthyAndCaughtUp) {
   EXPECT_EQ(SecondsUntilItAsks(), kNever);
   can_lead_ = true;
   for (const auto fault : {&MemberFacts::has_corruption_alarm, &MemberFacts::certificate_is_expired,
-                           &MemberFacts::disk_is_stalled, &MemberFacts::disk_is_slow,
+                           &MemberFacts::cannot_serve, &MemberFacts::disk_is_slow,
                            &MemberFacts::key_memory_is_full, &MemberFacts::is_behind}) {
     FactsOf(1).*fault = true;
     EXPECT_EQ(SecondsUntilItAsks(), kNever);

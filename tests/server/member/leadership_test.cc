@@ -42,10 +42,12 @@ class LeadershipTest : public PartTest {
                                    {.id = 3, .match = 9},
                                    {.id = 4, .learner = true, .match = 9}}};
   uint64_t preferred_ = 0;
+  uint64_t broken_ = 0;
   Leadership leadership_{
       {&strand_, &clock_, &cluster_, &network_, &metrics_, &core_, [](auto done) { done(); },
        [this] { return raft_; }, [] { return absl::ZeroDuration(); },
-       [this](uint64_t id) { return id == preferred_ ? 1U : 0U; }},
+       [this](uint64_t id) { return id == preferred_ ? 1U : 0U; },
+       [this](uint64_t id) { return id != broken_; }},
       {kElection, absl::Seconds(7)}};
 };
 
@@ -87,6 +89,12 @@ TEST_F(LeadershipTest, AStopTriesTheHighestPriorityFirst) {
   leadership_.HandOver([] {});
   Advance(kElection);
   EXPECT_THAT(core_.transfers, ElementsAre(3, 2));
+}
+
+TEST_F(LeadershipTest, AVoterThatCannotServeIsNoSuccessorWhateverItsPriority) {
+  preferred_ = broken_ = 2;
+  leadership_.HandOver([] {});
+  EXPECT_THAT(core_.transfers, ElementsAre(3));
 }
 
 TEST_F(LeadershipTest, AVoterThatLagsIsNoSuccessor) {

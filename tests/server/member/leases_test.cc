@@ -95,15 +95,13 @@ class LeasesTest : public PartTest {
   auth::AuthStore auth_{&tokens_};
   base::ClientMemory clients_;
   MemoryBudget budget_;
-  ReadAdmission admission_{&strand_, &clients_, &budget_};
+  ReadAdmission admission_{&strand_, &clock_, &clients_, &budget_};
   testing::FakeStrand readers_{&clock_};
   FakePeers peers_{&strand_};
-  bool lacks_majority_ = false;
   LogProgress progress_{kApplied, kApplied, 1};
   // Without an election timeout a new leader adds nothing to a lease.
   Leases leases_{{&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_,
                   &admission_, &readers_, &cluster_, &network_, [this] { return progress_; },
-                  [this] { return lacks_majority_; },
                   [this](auto ready) { core_.LinearizableRead(std::move(ready)); }},
                  {kSelf, absl::Milliseconds(100), absl::ZeroDuration(), kTimeout}};
   std::optional<int64_t> ttl_;
@@ -229,10 +227,6 @@ TEST_F(LeasesTest, ARenewalWaitsForALeaderButNotForEver) {
   Renew(kLease);
   clock_.AdvanceBy(kTimeout);
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kNoLeader)) << answer_;
-  Renew(kLease);
-  lacks_majority_ = true;
-  clock_.AdvanceBy(absl::Milliseconds(100));
-  EXPECT_TRUE(ttl_.has_value());
 }
 
 TEST_F(LeasesTest, AFailedRevocationIsRepeatedOnceTheLogIsApplied) {

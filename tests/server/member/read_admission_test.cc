@@ -63,7 +63,7 @@ class ReadAdmissionTest : public ::testing::Test {
   Client greedy_{&clients_};
   Client modest_{&clients_};
   std::unique_ptr<ReadAdmission> admission_ =
-      std::make_unique<ReadAdmission>(&strand_, &clients_, &budget_);
+      std::make_unique<ReadAdmission>(&strand_, &clock_, &clients_, &budget_);
 };
 
 TEST_F(ReadAdmissionTest, AFewReadsOfALaneRunAndOwnersTakeTurns) {
@@ -87,7 +87,8 @@ TEST_F(ReadAdmissionTest, WithPlentyOfMemoryOnlyAsManyReadsRunAsKeepTheReadersBu
   budget_ = {};
   clients_.open_bytes_max = 4000 * kMB;
   for (const int processors : {2, 16}) {
-    admission_ = std::make_unique<ReadAdmission>(&strand_, &clients_, &budget_, processors);
+    admission_ =
+        std::make_unique<ReadAdmission>(&strand_, &clock_, &clients_, &budget_, processors);
     std::vector<ReadPointer> lists(200);
     for (ReadPointer& list : lists) list = Ask(greedy_, 5 * kMB);
     EXPECT_EQ(admission_->running_bytes(), 5 * kMB * (processors + 2));
@@ -97,6 +98,36 @@ TEST_F(ReadAdmissionTest, WithPlentyOfMemoryOnlyAsManyReadsRunAsKeepTheReadersBu
     Wait();
     EXPECT_TRUE(other->permit.has_value());
   }
+}
+
+TEST_F(ReadAdmissionTest, ALongReadWaitsWhileItsConnectionSendsSimilarReplies) {
+  auto& sending = greedy_.owner->long_replies;
+  sending[1] = {20 * kMB, clock_.Monotonic()};
+  EXPECT_TRUE(Ask(greedy_, 15 * kMB)->permit.has_value());
+  sending[3] = {20 * kMB, clock_.Monotonic()};
+  const ReadPointer list = Ask(greedy_, 15 * kMB);
+  EXPECT_FALSE(list->permit.has_value() || clients_.reads_wait);
+  EXPECT_TRUE(Ask(modest_, 15 * kMB)->permit.has_value());
+  EXPECT_TRUE(Ask(greedy_, 2 * kMB)->permit.has_value());
+  EXPECT_EQ(Ask(greedy_, 15 * kMB, ReadAdmission::Length::kGuessed)->permit->reserved.bytes(),
+            kSmallReadBytes);
+  for (auto& [stream, reply] : sending) reply.unsent_bytes = 8 * kMB;
+  Wait();
+  EXPECT_TRUE(list->permit.has_value());
+}
+
+TEST_F(ReadAdmissionTest, AReadWaitsForSlowRepliesButNotForStalledOnes) {
+  const auto send = [this] {
+    for (const int stream : {1, 3}) {
+      greedy_.owner->long_replies[stream] = {15 * kMB, clock_.Monotonic()};
+    }
+  };
+  send();
+  const ReadPointer list = Ask(greedy_, 15 * kMB);
+  for (int i = 0; i < 10; ++i, send()) clock_.AdvanceBy(absl::Milliseconds(900));
+  EXPECT_FALSE(list->permit.has_value());
+  clock_.AdvanceBy(absl::Milliseconds(1100));
+  EXPECT_TRUE(list->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, AReadThatAsksAgainEndsBeforeTheNextBegins) {

@@ -1,9 +1,12 @@
 #include "server/member/cluster/stall_watch.h"
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <optional>
 
 #include "gtest/gtest.h"
+#include "server/base/random.h"
 
 namespace etcdd::server {
 namespace {
@@ -41,6 +44,30 @@ TEST(StallWatchTest, EqualDisksAreNoStallHoweverSlow) {
       EXPECT_EQ(FirstStallMs(shifted, {sync_ms, 0}), std::nullopt) << sync_ms << " " << tenth;
     }
   }
+}
+
+TEST(StallWatchTest, EqualJitterIsNoStallAndHidesNone) {
+  constexpr std::array<uint64_t, 5> kSyncMs = {5, 50, 100, 200, 400};
+  constexpr uint64_t kStallsAt = 600'000;
+  struct {
+    uint64_t synced = 0;
+    uint64_t began_at = 0;
+    uint64_t ends_at = 0;
+  } disks[3];
+  StallWatch watch(absl::Milliseconds(500));
+  uint64_t now = 0;
+  for (uint64_t draws = 0; now < 2 * kStallsAt; ++now) {
+    for (auto& disk : disks) {
+      if (now < disk.ends_at || (&disk == disks && now > kStallsAt)) continue;
+      disk = {disk.began_at, now, now + kSyncMs[base::MixBits(++draws) % kSyncMs.size()]};
+    }
+    if (now % 100 != 0) continue;
+    const auto [low, high] = std::minmax(disks[1].synced, disks[2].synced);
+    const StallWatch::Log log{now, std::clamp(disks[0].synced, low, high), disks[0].synced};
+    if (watch.Check(log, absl::Milliseconds(now)).has_value()) break;
+  }
+  EXPECT_GT(now, kStallsAt);
+  EXPECT_LE(now, kStallsAt + 2000);
 }
 
 TEST(StallWatchTest, FindsAStallSoonAfterTheOthersHaveAMajorityAgain) {

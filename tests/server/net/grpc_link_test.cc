@@ -256,6 +256,14 @@ TEST_F(GrpcLinkTest, GoAwayClosesTheLink) {
   EXPECT_FALSE(link_->ready() || closing_.ok());
 }
 
+TEST_F(GrpcLinkTest, ARequestThatWasSentIsNotUntouchedWhenTheLinkFails) {
+  Connect();
+  Ask(&first_, "a");
+  Say(Headers(1));
+  Say("HTTP/1.1 400 Bad Request\r\n");
+  EXPECT_FALSE(first_.end.value().untouched);
+}
+
 TEST_F(GrpcLinkTest, GarbageEndsAllRequests) {
   Connect();
   Ask(&first_, "a");

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/rpc/methods.h"
+#include "server/rpc/proxied_connection.h"
 #include "tests/server/auth/auth_service_fixture.h"
 
 namespace etcdd::server {
@@ -69,6 +70,19 @@ TEST_F(DispatchTest, RequestsWaitUntilTheMemberIsReady) {
   EXPECT_EQ(watch->sent.size(), 1U);
   EXPECT_EQ(member_.server->store().revision(), 2);
   watch->Close();
+}
+
+TEST_F(DispatchTest, TheConnectionsOfAProxyDivideOneShare) {
+  const auto writer = [this](const char* connection) {
+    const auto call = std::make_shared<rpc::FakeCall>("/etcdserverpb.KV/Put", "\n\x01k");
+    call->headers.metadata[rpc::kProxiedConnectionKey] = connection;
+    dispatcher_->Dispatch(std::shared_ptr<rpc::Call>(call));
+    member_.Run();
+    return call->admission().who;
+  };
+  EXPECT_EQ(writer("1").client, writer("2").client);
+  EXPECT_NE(writer("1").connection, writer("2").connection);
+  EXPECT_EQ(writer("1").connection, writer("1").connection);
 }
 
 // The message is valid for all: a key or name, and a peer URL.

@@ -8,6 +8,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/config/config.h"
 #include "server/config/data_dir.h"
 #include "tests/mvcc/mem_backend.h"
 #include "tests/server/start/scripted_peers.h"

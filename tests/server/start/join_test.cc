@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "server/base/log.h"
+#include "server/config/config.h"
 #include "tests/server/start/scripted_peers.h"
 
 namespace etcdd::server {

@@ -2,6 +2,7 @@
 
 #include "server/transport/transport.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -78,6 +79,21 @@ TEST_P(TransportTest, APeerThatOnlyEndsItsStreamsIsNotGone) {
   EXPECT_EQ(a_.events.gone[2], 0);
 }
 
+TEST_P(TransportTest, TheStreamToASilentPeerIsEnded) {
+  const auto silent = std::make_shared<std::vector<std::shared_ptr<net::Http1Exchange>>>();
+  const auto stay_silent = [this, silent](std::shared_ptr<net::Http1Exchange> exchange) {
+    net::Http1Response head;
+    head.headers = AnswerHeaders(b_.identity);
+    exchange->StartStream(std::move(head));
+    silent->push_back(std::move(exchange));
+  };
+  b_.handler = stay_silent;
+  Network::Connect(a_, b_);
+  ASSERT_TRUE(net_.Await([&] { return a_.streams_attached(2); }));
+  a_.handler = stay_silent;  // so that no new stream is attached
+  EXPECT_TRUE(net_.Await([&] { return !a_.streams_attached(2); }));
+}
+
 TEST_P(TransportTest, AMemberWithoutStreamsGetsPosts) {
   a_.transport->AddRemote(2, {b_.url()});
   for (uint64_t term = 1; term <= 20; ++term) a_.transport->Send(Heartbeat(1, 2, term));
@@ -107,6 +123,17 @@ TEST_P(TransportTest, AFullQueueDropsAndReports) {
   for (int i = 0; i < 200; ++i) a_.transport->Send(Heartbeat(1, 2, 1));
   EXPECT_EQ(a_.events.unreachable[2], 0) << "never from within Send";
   ASSERT_TRUE(net_.Await([&] { return a_.events.unreachable[2] > 0; }));
+}
+
+TEST_P(TransportTest, HeartbeatsThatWaitLeaveRoomForAProposal) {
+  a_.transport->AddRemote(2, {b_.url()});
+  for (int i = 0; i < 200; ++i) a_.transport->Send(Heartbeat(1, 2, 1));
+  raft::Message proposal = Append(1, 2, 1, 0, {"put"});
+  proposal.type = raft::MessageType::kProp;
+  a_.transport->Send(proposal);
+  EXPECT_TRUE(net_.Await([&] {
+    return std::ranges::count(b_.events.messages, proposal.type, &raft::Message::type) == 1;
+  }));
 }
 
 TEST_P(TransportTest, StreamsAreDialledAgainAfterTheOtherCameBack) {

@@ -1,13 +1,14 @@
 # See README.md. It is apart from the simulator, since a restore links RocksDB.
 etcdd_binary(NAME etcdd_auto_sim SOURCES accidents.cc fleet.cc main.cc sites.cc
-  DEPENDS etcdd_backup etcdd_sim_cluster CLI11::CLI11)
+  DEPENDS etcdd_backup etcdd_sim_cluster etcdd_cli11)
 
 set(seeds 2000)
 if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
   set(seeds 20)  # qemu is slow, and so is code that is not optimised
 endif()
 add_test(NAME sim_auto_seeds COMMAND etcdd_auto_sim --seeds=${seeds})
-set_tests_properties(sim_auto_seeds PROPERTIES LABELS fast TIMEOUT 900)
+# It starts first: at the end of a run, it would leave processors idle.
+set_tests_properties(sim_auto_seeds PROPERTIES LABELS fast TIMEOUT 900 COST 100)
 math(EXPR seeds "${seeds} / 20")
 add_test(NAME sim_sites_seeds COMMAND etcdd_auto_sim --sites --seeds=${seeds})
 set_tests_properties(sim_sites_seeds PROPERTIES LABELS fast TIMEOUT 900)

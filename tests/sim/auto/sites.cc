@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "server/datadir/failover_record.h"
-#include "server/health/member/overview.h"
+#include "server/member/status/overview.h"
 
 namespace etcdd::sim {
 namespace {
@@ -270,6 +270,8 @@ class SiteAccidents {
       });
       fleet_.Crash(one, CrashKind::kPowerOff);
     }
+    // The voter may have a write that neither failover has seen, and both would rightly give up.
+    if (writes_first) fleet_.Crash(&fleet_.machine(0), CrashKind::kKill);
     Mend();
     SimMember& first = *both[0]->member;
     first.Start();

@@ -4,7 +4,7 @@ etcdd_library(NAME etcdd_sim_archiver SOURCES sim_archiver.cc HEADERS sim_archiv
   DEPENDS etcdd_memory_store etcdd_replay etcdd_shipping etcdd_sim_cluster)
 etcdd_test(NAME sim_backup_test SOURCES scenarios_test.cc ../scenario.cc DEPENDS etcdd_sim_archiver)
 etcdd_binary(NAME etcdd_backup_sim SOURCES accidents.cc main.cc restore_checker.cc site.cc
-  DEPENDS etcdd_backup etcdd_sim_archiver CLI11::CLI11)
+  DEPENDS etcdd_backup etcdd_sim_archiver etcdd_cli11)
 
 set(seeds 100)
 if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)

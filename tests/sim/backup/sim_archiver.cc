@@ -32,7 +32,7 @@ SimArchiver::SimArchiver(Scheduler* scheduler, SimMember* member, Setup setup)
               [member](uint64_t index) { member->KeepWalFrom(index); }) {
   for (SimStrand& thread : threads_) thread.set_work_max(absl::Milliseconds(100));
   archive::Options options = setup_.options;
-  options.forced_new_cluster = member->settings().flags.force_new_cluster;
+  options.forced_new_cluster = member->has_failed_over();
   options.earlier_run.last_index = source_.last_log_index();
   const auto test = [this, member](const auto& timeline, const auto& chain,
                                    const auto&) -> absl::StatusOr<archive::Tested> {

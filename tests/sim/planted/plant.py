@@ -21,7 +21,7 @@ SIMULATORS = {"tests/sim/planted": "tests/sim/etcdd_sim",
 
 
 def field(pattern: str, patch: Path) -> str:
-    found = re.findall(pattern, patch.read_text(), re.MULTILINE)
+    found: list[str] = re.findall(pattern, patch.read_text(), re.MULTILINE)
     if len(found) != 1:
         sys.exit(f"{patch} must have exactly one line that matches {pattern}")
     return found[0]

@@ -1,10 +1,10 @@
 #include "cmd/etcddutl/undo/kubernetes/object.h"
 
 #include <cstdint>
-#include <nlohmann/json.hpp>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
+#include "server/base/json.h"
 #include "server/base/strict_fields.h"
 
 namespace etcdd::undo {
@@ -56,7 +56,7 @@ Metadata FromJson(std::string_view value, bool is_volume) {
   const auto text = [](const Json& of, const char* name) {
     return Member(of, name).is_string() ? Member(of, name).get<std::string>() : "";
   };
-  const Json object = Json::parse(value, nullptr, /*allow_exceptions=*/false);
+  const Json object = base::ParseJson(value);
   const Json& metadata = Member(object, "metadata");
   Metadata read;
   read.uid = text(metadata, "uid");

@@ -3,20 +3,18 @@
 #include <filesystem>
 #include <system_error>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/source.h"
 #include "mvcc/backend/rocks_backend.h"
-#include "proto/wal_metadata.pb.h"
 #include "server/backup/archive/local_record.h"
-#include "server/backup/damaged_log.h"
 #include "server/backup/replay/cancellable_backend.h"
 #include "server/backup/salvage.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
 #include "server/datadir/bootstrap_id_file.h"
+#include "server/datadir/member_log.h"
 #include "server/membership/etcd_release.h"
 #include "server/start/bootstrap.h"
 
@@ -44,8 +42,7 @@ absl::Status CopyMember(const DataDir& from, const DataDir& to,
                         const replay::ReplayOptions& place) {
   backup::Offline offline = utl::ThisMachine();
   offline.progress = place.progress;
-  ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report,
-                         backup::Salvage(offline, from, to, utl::FreeBytes));
+  ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report, backup::Salvage(offline, from, to));
   if (report.lost.empty()) return absl::OkStatus();
   // A key that cannot be read would look like a lost deletion.
   return absl::DataLossError(absl::StrCat(
@@ -62,45 +59,24 @@ absl::StatusOr<StoppedMember> ReplayCopy(const DataDir& copy, const archive::Rul
       std::shared_ptr<mvcc::Backend> backend,
       mvcc::OpenRocksBackend(database.path, replay::MemoryShares(place.memory_bytes).backend));
   ETCDD_ASSIGN_OR_RETURN(const uint64_t stored, server::ReadConsistentIndex(*backend));
-
-  // The WAL also holds entries that a later leader has replaced. Their terms tell them apart.
-  std::vector<uint64_t> terms;
-  const auto note_term = [&](const wal::EntryView& entry) {
-    terms.resize(entry.index - stored);
-    terms.back() = entry.term;
-    return absl::OkStatus();
-  };
-  ETCDD_ASSIGN_OR_RETURN(const backup::DamagedLog log,
-                         backup::ReadDamagedLog(*place.fs, copy, stored, note_term));
-  etcdserverpb::Metadata metadata;
-  if (!metadata.ParseFromString(log.metadata))
-    return absl::DataLossError("the WAL names no cluster");
+  ETCDD_ASSIGN_OR_RETURN(const server::LogFacts log, server::ReadLogFacts(*place.fs, copy));
 
   StoppedMember member;
-  member.cluster_id = metadata.clusterid();
+  member.cluster_id = log.cluster_id;
   archive::File start;
   start.generation.timeline.cluster_id = member.cluster_id;
   start.end.index = stored;
   ETCDD_ASSIGN_OR_RETURN(member.state, replay::Replayer::Open(place, std::move(backend), start));
   member.committed_revision = member.state->revision();
-  size_t applied = 0;
-  const auto apply_entry = [&](const wal::EntryView& entry) -> absl::Status {
-    if (applied == terms.size() || entry.index != stored + applied + 1 ||
-        entry.term != terms[applied]) {
-      return absl::OkStatus();
-    }
+  const auto apply_entry = [&](const raft::Entry& entry) -> absl::Status {
     archive::ArchivedEntry next;
-    next.entry = {static_cast<raft::EntryType>(entry.type), entry.term, entry.index,
-                  base::Bytes::Copy(entry.data)};
+    next.entry = entry;
     next.rules = rules;
     ETCDD_RETURN_IF_ERROR(member.state->Apply(next));
-    ++applied;
-    if (entry.index <= log.hard_state.commit) member.committed_revision = member.state->revision();
+    if (entry.index <= log.commit_index) member.committed_revision = member.state->revision();
     return replay::CheckCancelled(place.cancelled);
   };
-  ETCDD_ASSIGN_OR_RETURN(const backup::DamagedLog replayed,
-                         backup::ReadDamagedLog(*place.fs, copy, stored, apply_entry));
-  if (!replayed.damages.empty()) return absl::DataLossError(replayed.damages.front().what);
+  ETCDD_RETURN_IF_ERROR(server::ReplayLog(*place.fs, copy, stored, apply_entry));
   ETCDD_RETURN_IF_ERROR(member.state->Settle());
   return member;
 }

@@ -1,6 +1,5 @@
 #include "server/backup/objects/s3/documents.h"
 
-#include <nlohmann/json.hpp>
 #include <pugixml.hpp>
 #include <sstream>
 
@@ -9,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "server/base/abseil.h"
+#include "server/base/json.h"
 #include "server/base/text/typed_text.h"
 
 namespace etcdd::objects {
@@ -147,7 +147,7 @@ absl::StatusOr<TemporaryCredentials> ParseAssumedRole(std::string_view xml) {
 }
 
 absl::StatusOr<TemporaryCredentials> ParseRoleJson(std::string_view json) {
-  const auto object = nlohmann::json::parse(json, nullptr, /*allow_exceptions=*/false);
+  const auto object = base::ParseJson(json);
   const auto field = [&object](const char* name) {
     const auto found = object.find(name);
     return found != object.end() && found->is_string() ? found->get<std::string>() : "";

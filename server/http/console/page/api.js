@@ -77,7 +77,7 @@ function checked(answer) {
 /** @param {string} path @param {Message} request @param {AbortSignal} signal */
 async function post(path, request, signal) {
   /** @type {Record<string, string>} */
-  const headers = {'Content-Type': 'application/json'};
+  const headers = {'Content-Type': 'application/json', 'Grpc-Metadata-Etcdd-Wants-Reason': 'true'};
   const token = sessionStorage.getItem('token');
   if (token) headers.Authorization = token;
   const body = JSON.stringify(request);

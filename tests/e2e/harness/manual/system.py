@@ -138,7 +138,7 @@ def scp(*words):
 
 def make(target):
     """The real one, without the build."""
-    os.execv("/usr/bin/make", ["make", "--old-file=release", target])
+    os.execv("/usr/bin/make", ["make", "--old-file=server", "--old-file=release", target])
 
 
 if __name__ == "__main__":

@@ -228,7 +228,7 @@ TEST_F(Listing, NoOrderOfShippersAndMergersLosesAnEntry) {
   history_.Log(1, 2);
   uint64_t ends[] = {2, 2};
   Merger mergers[] = {NewMerger(), NewMerger()};
-  Timeline listings[] = {Newest(), Newest()};
+  std::vector<Timeline> listings = {Newest(), Newest()};
   for (int step = 0; step < 120 && !HasFailure(); ++step) {
     const size_t who = random->Uniform(2);
     if (random->Uniform(3) == 0) ends[who] = std::max(ends[0], ends[1]);

@@ -237,6 +237,36 @@ TEST_F(AuditFileTest, RequestsWaitWhileTheDiskFails) {
   EXPECT_EQ(Puts(), 1);
 }
 
+class AuditFailedSyncTest : public AuditFileTest {
+ protected:
+  void SetUp() override {
+    options_.file_bytes_max = 1 << 20;
+    Start();
+    fs_.Inject({.op = testing::FileOp::kSync, .for_ever = true});
+    Write(20);
+    fs_.ClearFaults();
+  }
+  void ExpectAllLinesAfterAPowerCut() {
+    Write(1);
+    fs_.Crash();
+    EXPECT_EQ(Checked().first_seq, 1U);
+    EXPECT_EQ(Puts(), 21);
+  }
+};
+
+TEST_F(AuditFailedSyncTest, ARetrySavesTheLines) { ExpectAllLinesAfterAPowerCut(); }
+
+TEST_F(AuditFailedSyncTest, AStartSavesTheLines) {
+  queue_.reset();
+  Start();
+  ExpectAllLinesAfterAPowerCut();
+}
+
+TEST_F(AuditFailedSyncTest, ARenamedFileKeepsTheLines) {
+  Rotate(Rotation::kRename);
+  ExpectAllLinesAfterAPowerCut();
+}
+
 TEST_F(AuditFileTest, OtherMembersChangesHoldUpApplyUnlessTheDiskFails) {
   Start(/*delays=*/true);
   Push(500, "key", /*is_copy=*/true);

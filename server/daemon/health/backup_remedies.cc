@@ -1,0 +1,122 @@
+#include "server/daemon/health/backup_remedies.h"
+
+#include <unistd.h>
+
+#include <climits>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "server/base/text/shell_word.h"
+
+namespace etcdd::server {
+namespace {
+
+std::string FromAnyDirectory(const std::string& path) {
+  char current[PATH_MAX];
+  if (path.starts_with('/') || getcwd(current, sizeof current) == nullptr) return path;
+  return absl::StrCat(current, "/", path);
+}
+
+// Each of the `flags` follows a space.
+std::string BackupCommand(const BackupConfig& config, const char* verb,
+                          const std::string& flags = "") {
+  std::string text = absl::StrCat("`etcddutl backup ", verb, " ", base::ShellWord(config.url));
+  if (!config.key_file.empty()) {
+    absl::StrAppend(&text, " --key-file ", base::ShellWord(FromAnyDirectory(config.key_file)));
+  }
+  return absl::StrCat(text, flags, "`");
+}
+
+std::string AcceptLossCommand(const BackupConfig& config, const archive::DryRun& found) {
+  return BackupCommand(config, "accept-loss", " --keep-timeline " + found.timeline);
+}
+
+// doctor adds its own --endpoints and certificates to lost-writes.
+std::string LostWritesRemedy(const BackupConfig& config, const archive::DryRun& found,
+                             const std::vector<std::string>& timelines) {
+  std::string text;
+  for (const std::string& timeline : timelines) {
+    absl::StrAppend(&text, "List the writes that this cluster lacks with ",
+                    BackupCommand(config, "lost-writes", " --timeline " + timeline), ". ");
+  }
+  return absl::StrCat(
+      text,
+      "If an old member's disk is left, it may hold later writes: fetch those first "
+      "(docs/lost-writes.md). Add --put-back to fetch them. Then give up the rest with ",
+      AcceptLossCommand(config, found), ".");
+}
+
+std::string RivalRemedy(const BackupConfig& config, const archive::DryRun& found) {
+  using enum archive::Rival::Kind;
+  const archive::Rival& rival = *found.rival;
+  if (rival.kind == kParent) {
+    return "If this cluster replaces the other one, keep that one stopped. " +
+           LostWritesRemedy(config, found, {rival.timeline});
+  }
+  const std::string named = " --timeline " + rival.timeline;
+  if (rival.kind == kSuccessor) {
+    // Both have gone on, so only the operator knows which one counts.
+    return absl::StrCat(
+        "A failover has left this cluster. If clients use the failed-over member, stop this "
+        "cluster's members, and keep their data directories (docs/sites.md). If it was a "
+        "rehearsal or was given up, keep this cluster running: set that member's data aside, and "
+        "delete its timeline with ",
+        BackupCommand(config, "delete-timeline", named), ".");
+  }
+  std::string text;
+  if (rival.has_base) {
+    text = absl::StrCat(
+        "Save the other timeline's data with ",
+        BackupCommand(config, "restore", absl::StrCat(named, " --to-file ", rival.timeline, ".db")),
+        ". ");
+  }
+  if (rival.is_live) {
+    return text +
+           "Its cluster may still run. Stop one of the two clusters, or give it another "
+           "--backup-url. Ask doctor again two minutes later.";
+  }
+  if (rival.kind == kEarlier && rival.has_base) {
+    return absl::StrCat(text,
+                        "If this cluster has lost its data and started empty, that is its real "
+                        "backup: stop all members, and restore them with",
+                        named,
+                        " (docs/backup.md, \"A cluster has started empty\"). Otherwise give this "
+                        "cluster a new --backup-url.");
+  }
+  return absl::StrCat(text,
+                      "If a test system or a failed attempt wrote that timeline, delete it with ",
+                      BackupCommand(config, "delete-timeline", named + " --yes --force"), ".");
+}
+
+}  // namespace
+
+std::string BackupRemedy(base::ConditionKind kind, const archive::DryRun& found,
+                         const BackupConfig& config) {
+  using enum base::ConditionKind;
+  const std::string verify = BackupCommand(config, "verify");
+  switch (kind) {
+    case kBackupNotRestorable:
+      return found.rival.has_value() ? RivalRemedy(config, found) : "";
+    case kBackupLeftBehind:
+      return LostWritesRemedy(config, found, found.left_timelines);
+    case kBackupHasGap:
+      return absl::StrCat(
+          "Put files back from a copy. If there is none, delete the corrupt ones, and give those "
+          "times up with ",
+          AcceptLossCommand(config, found), ".");
+    case kBackupDamaged:
+      return absl::StrCat(
+          "Take a backup with `etcdctl snapshot save backup.db`. Then fix the cause that the "
+          "detail names. ",
+          verify, " lists all damaged files; put them back from a copy.");
+    case kBackupNotTested:
+      if (!found.proof.has_value())
+        return absl::StrCat("Wait for the first restore test, or make one with ", verify, ".");
+      return absl::StrCat("Raise the memory limit, and restart the member. Until then, run ",
+                          verify, " on another machine.");
+    default:
+      return "";
+  }
+}
+
+}  // namespace etcdd::server

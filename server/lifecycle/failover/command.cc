@@ -1,0 +1,211 @@
+#include "server/lifecycle/failover/command.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "proto/overview.pb.h"
+#include "server/base/metrics.h"
+#include "server/base/status_macros.h"
+#include "server/lifecycle/failover/sources.h"
+#include "server/lifecycle/options.h"
+#include "server/member/status/overview.h"
+
+namespace etcdd::server {
+namespace {
+
+// A copy of the member's own history.
+struct NamedSource {
+  std::string name;
+  membership::DataCopy data;
+  const char* advice = "";
+};
+
+std::string TermText(uint64_t term) { return term == 0 ? "" : absl::StrCat(", term ", term); }
+
+std::string BestSourceText(const std::vector<NamedSource>& sources) {
+  const NamedSource* best = &sources.front();
+  for (const NamedSource& one : sources) {
+    // At an equal index, a source that hides its term is no better as far as anyone can tell.
+    const bool is_ahead = one.data.term != 0 || one.data.index > best->data.index;
+    if (is_ahead && CompareData(one.data, best->data) == membership::DataOrder::kNewer) best = &one;
+  }
+  for (const NamedSource& one : sources) {
+    const membership::DataOrder order = CompareData(one.data, best->data);
+    if (order == membership::DataOrder::kOlder || order == membership::DataOrder::kSame) continue;
+    return absl::StrCat("not known, because ", one.data.term == 0 ? one.name : best->name,
+                        " does not tell its term. Run this command on each member: the highest "
+                        "term counts, and then the highest index");
+  }
+  return best->name + best->advice;
+}
+
+class FailoverCommand {
+ public:
+  FailoverCommand(Host& host, const Config& config, const FailoverCommandParts& parts)
+      : host_(host), config_(config), parts_(parts) {}
+
+  absl::Status Run(const FailoverRequest& request) {
+    ETCDD_ASSIGN_OR_RETURN(const DirectoryState state, LockAndRead());
+    ETCDD_ASSIGN_OR_RETURN(FailoverPlan plan, PlanFailover(host_, config_, state, request));
+    FailoverRecord& record = plan.record;
+    if (!plan.refusal.ok()) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          config_.name, " does not fail over: ", plan.refusal.message(), ". Nothing was changed"));
+    }
+    if (!state.failover && !state.noted.removed && record.others.empty() &&
+        fs_.Exists(FailoverRecordPath(dir_))) {
+      Say(config_.name + " has failed over already, and is the only member. Nothing was changed.");
+      return absl::OkStatus();
+    }
+    ListSources(plan, /*has_read_archive=*/request.read_archive != nullptr);
+    if (request.is_dry_run && record.stage == FailoverRecord::Stage::kWritten) {
+      Say(config_.name + " has failed over already. Start it with the same settings.");
+      Say("If that was over an hour ago, first run this command without --dry-run.");
+      return absl::OkStatus();
+    }
+    if (request.is_dry_run) {
+      Say(absl::StrCat("Dry run: ", config_.name,
+                       " would become the only voter, and bump its revision by ",
+                       record.bump_revisions, ". Nothing was changed."));
+      if (record.highest_revision != 0) {
+        Say(absl::StrCat("It repeats that bump until it is well above revision ",
+                         record.highest_revision, "."));
+      }
+      return absl::OkStatus();
+    }
+    ETCDD_RETURN_IF_ERROR(Write(&record));
+    if (record.last_revision != 0) {
+      Say(absl::StrCat("last revision: ", record.last_revision));
+      Say(absl::StrCat("new revision: ",
+                       static_cast<uint64_t>(record.last_revision) + record.bump_revisions));
+      Say("The new cluster lacks all writes after the last revision.");
+    }
+    if (record.archived_revision > record.last_revision) {
+      Say("The archive holds newer writes. After the start, `etcddutl backup lost-writes` fetches "
+          "them.");
+    }
+    if (record.accepts_later_writes) Say("It also gives up all later writes of the old site.");
+    Say(config_.name +
+        " is the only voter. Start it with the same settings, and keep the other members stopped.");
+    if (record.asks_peers) Say("If you do not start it within an hour, run this command again.");
+    return absl::OkStatus();
+  }
+
+ private:
+  void Say(const std::string& line) const { parts_.print(line); }
+
+  absl::StatusOr<DirectoryState> LockAndRead() {
+    using State = DirectoryState;
+    const absl::Status no_data = absl::FailedPreconditionError(
+        absl::StrCat(dir_.root(),
+                     " holds no member with a WAL. Give the member's settings with --env-file or "
+                     "--config-file, and check that its disks are mounted"));
+    ETCDD_ASSIGN_OR_RETURN(State state, ReadDirectory(fs_, config_, /*is_locked=*/false));
+    if (state.layout == State::Layout::kVersionLost) {
+      return absl::DataLossError(dir_.VersionFile() + " is missing or corrupt");
+    }
+    ETCDD_RETURN_IF_ERROR(state.problem);
+    if (state.layout != State::Layout::kOurs) return no_data;
+    ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
+    if (lock_ == nullptr) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("another process uses ", dir_.root(), ": stop the member first"));
+    }
+    ETCDD_ASSIGN_OR_RETURN(state, ReadDirectory(fs_, config_, /*is_locked=*/true));
+    if (state.log != State::Log::kPresent) return no_data;
+    if (state.note == State::Note::kDeleting || state.note == State::Note::kSettingAside) {
+      return absl::FailedPreconditionError(
+          "a repair has begun to replace this member's files. Fail over to another member");
+    }
+    return state;
+  }
+
+  // Releases up to 1.2 tell only their commit index. 0: etcd and a starting member tell nothing.
+  uint64_t LastIndexOf(const SurveyedPeer& peer) {
+    if (peer.log_index != 0 || peer.members.empty()) return peer.log_index;
+    PeerRequest question{"GET", std::string(kVitalsPath), {}, {}, {}};
+    question.headers = {{membership::kClusterIdHeader, base::LogId(peer.cluster_id)}};
+    const auto reply = host_.Ask(peer.urls, std::move(question), config_.timeouts().Question());
+    v1::Vitals vitals;
+    return reply.ok() && reply->status == 200 && vitals.ParseFromString(reply->body)
+               ? vitals.commit_index()
+               : 0;
+  }
+
+  void ListSources(const FailoverPlan& plan, bool has_read_archive) {
+    const FailoverRecord& record = plan.record;
+    std::vector<NamedSource> sources = {
+        {"this member",
+         {.term = record.log_term, .index = record.log_index, .commit_index = plan.commit_index}}};
+    Say(absl::StrCat(config_.name, " (this member): raft index ", record.log_index,
+                     TermText(record.log_term)));
+    for (const SurveyedPeer& peer : plan.peers) {
+      if (peer.kind == SurveyedPeer::Kind::kSilent) {
+        Say(absl::StrCat(peer.Label(), ": no answer, so it may still run",
+                         peer.error.empty() ? "" : ": ", peer.error));
+      } else if (!HasSameHistory(FormerData(record), peer) ||
+                 record.removed_ids.contains(peer.member_id)) {
+        Say(peer.Label() + ": has no data of this cluster");
+      } else if (const uint64_t index = LastIndexOf(peer); index == 0) {
+        Say(peer.Label() + ": runs, and does not tell its raft index");
+      } else {
+        Say(absl::StrCat(peer.Label(), ": raft index ", index, TermText(peer.log_term)));
+        sources.push_back({peer.Label(),
+                           {.term = peer.log_term, .index = index},
+                           ". A failover there loses less"});
+      }
+    }
+    if (!plan.archive.ok()) {
+      Say(absl::StrCat("the archive: not checked: ", plan.archive.status().message()));
+    } else if (const auto& own = plan.archive->own) {
+      Say(absl::StrCat("the archive: raft index ", own->index, ", revision ", own->revision,
+                       ", timeline ", own->name, TermText(own->term)));
+      sources.push_back(
+          {"the archive", {.term = own->term, .index = own->index, .commit_index = own->index}});
+    } else if (has_read_archive) {
+      Say("the archive: has no data of this cluster");
+    }
+    for (const ArchivedTimeline& other : plan.archive.value_or(ArchivedHistory()).others) {
+      Say(absl::StrCat("the archive also has timeline ", other.name, ", up to revision ",
+                       other.revision,
+                       other.is_abandoned ? ", which ended while this cluster went on" : "",
+                       ". This failover does not keep its writes"));
+    }
+    Say("most writes: " + BestSourceText(sources));
+  }
+
+  absl::Status Write(FailoverRecord* record) {
+    const MemoryBudget& memory = parts_.memory;
+    ServerMetrics counts(&metrics_);
+    const EtcdServerParts no_server;
+    MemberStorage storage({&config_, &fs_, &host_.clock(), &counts, parts_.open_backend, nullptr,
+                           [](const absl::Status&) {}, &no_server});
+    ETCDD_RETURN_IF_ERROR(storage.Open());
+    StoppedMember member{storage.backend(), LogOptions(config_, memory, &counts),
+                         ServerOptions(config_, memory)};
+    member.log.backend_existed = storage.backend_existed();
+    member.log.backend_path = storage.backend_path();
+    member.log.wal.clock = &host_.clock();
+    return WriteFailover(host_, config_, std::move(member), record);
+  }
+
+  Host& host_;
+  const Config& config_;
+  const FailoverCommandParts& parts_;
+  base::FileSystem& fs_ = host_.fs();
+  const DataDir dir_{config_.data_dir, config_.wal_dir};
+  std::unique_ptr<base::File> lock_;
+  base::Metrics metrics_;  // nobody reads them
+};
+
+}  // namespace
+
+absl::Status RunFailoverCommand(Host& host, const Config& config, const FailoverRequest& request,
+                                const FailoverCommandParts& parts) {
+  return FailoverCommand(host, config, parts).Run(request);
+}
+
+}  // namespace etcdd::server

@@ -1,0 +1,115 @@
+#include "server/lifecycle/failover/sources.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "absl/strings/str_cat.h"
+
+namespace etcdd::server {
+namespace {
+
+void NoteEntry(const membership::DataCopy& source, FailoverRecord* record) {
+  const membership::DataCopy seen{
+      .term = record->seen_term, .index = record->seen_index, .commit_index = record->seen_index};
+  if (CompareData(source, seen) != membership::DataOrder::kNewer) return;
+  record->seen_term = source.term;
+  record->seen_index = source.index;
+}
+
+}  // namespace
+
+OwnData FormerData(const FailoverRecord& record) {
+  return {{record.bootstrap_id, record.log_term, record.log_index},
+          record.member_id,
+          record.removed_ids};
+}
+
+bool IsRelated(const FailoverRecord& own, const SurveyedPeer& peer) {
+  if (peer.cluster_id != own.cluster_id) return false;
+  return own.bootstrap_id == 0 || peer.kind == SurveyedPeer::Kind::kOwnCluster;
+}
+
+void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRecord* record) {
+  if (record->seen_index == 0) {
+    record->seen_term = record->log_term;
+    record->seen_index = record->log_index;
+  }
+  for (const SurveyedPeer& peer : peers) {
+    if (!IsRelated(*record, peer)) continue;
+    record->raft_term = std::max(record->raft_term, peer.raft_term);
+    record->highest_revision = std::max(record->highest_revision, peer.revision);
+    if (HasSameHistory(FormerData(*record), peer)) {
+      NoteEntry({.term = peer.log_term, .index = peer.log_index}, record);
+    }
+  }
+  record->highest_revision = std::max(record->highest_revision, archive.highest_revision);
+  if (const auto& own = archive.own) {
+    record->raft_term = std::max(record->raft_term, own->term);
+    record->archived_revision = own->revision;
+    NoteEntry({.term = own->term, .index = own->index, .commit_index = own->index}, record);
+  }
+  record->seen_other_entries = 0;
+  for (const ArchivedTimeline& other : archive.others) {
+    record->raft_term = std::max(record->raft_term, other.term);
+    if (!other.is_abandoned) record->seen_other_entries += other.index;
+  }
+}
+
+absl::Status CheckNoOtherCluster(const FailoverRecord& record, const Survey& peers,
+                                 const ArchivedHistory& archive) {
+  for (const ArchivedTimeline& other : archive.others) {
+    if (other.is_abandoned) continue;
+    if (other.order == membership::DataOrder::kNewer) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the archive shows a newer cluster, which a failover has made, in timeline ", other.name,
+          ". If that cluster runs, start this member with an empty data directory. If "
+          "it is lost, `etcddutl backup restore` keeps its writes, and `etcddutl "
+          "failover --ignore-archive` gives them up. A restore counts like a failover"));
+    }
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the archive shows a second cluster with the same past, in timeline ", other.name,
+        ". Both have gone on, and nothing orders the two. To keep this member's data, stop that "
+        "cluster and run `etcddutl failover --ignore-archive`. To keep the other's, join it, or "
+        "run `etcddutl backup restore --timeline ",
+        other.name, "`"));
+  }
+  for (const SurveyedPeer& peer : peers) {
+    if (peer.data != membership::DataStatus::kReplaced ||
+        !HasSameHistory(FormerData(record), peer) || record.removed_ids.contains(peer.member_id)) {
+      continue;
+    }
+    return absl::FailedPreconditionError(
+        peer.Label() +
+        " has seen a newer cluster, which a failover has made. If that cluster is lost, "
+        "`etcddutl failover --ignore-archive` gives up its writes");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckNothingNew(const FailoverRecord& record, const Survey& peers,
+                             const ArchivedHistory& archive) {
+  FailoverRecord now = record;
+  NoteSources(peers, archive, &now);
+  // The plan has left half a step, and a source may use up half of that.
+  const uint64_t revision = static_cast<uint64_t>(record.last_revision) + record.bump_revisions;
+  if (record.bump_step > 0 &&
+      static_cast<uint64_t>(now.highest_revision) + record.bump_step / 4 >= revision) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("another cluster has reached revision ", now.highest_revision));
+  }
+  if (record.accepts_later_writes) return absl::OkStatus();
+  if (now.seen_other_entries > record.seen_other_entries) {
+    return absl::FailedPreconditionError("another cluster has written to the archive");
+  }
+  // 1.2.0 records only the archive's revision.
+  const bool has_seen_all =
+      record.seen_index == 0
+          ? now.archived_revision <= std::max(record.archived_revision, record.last_revision)
+          : now.seen_term == record.seen_term && now.seen_index == record.seen_index;
+  if (has_seen_all) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat("its former cluster has reached raft index ",
+                                                    now.seen_index,
+                                                    ", which the failover has not seen"));
+}
+
+}  // namespace etcdd::server

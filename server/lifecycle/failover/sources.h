@@ -1,0 +1,32 @@
+#pragma once
+
+// Compares a failover with the other sources of the cluster's data: the peers and the archive. The
+// plan records what they show. The first start refuses to lose more than that.
+//
+// Pure functions.
+
+#include "absl/status/status.h"
+#include "server/datadir/failover_record.h"
+#include "server/lifecycle/peer_survey.h"
+#include "server/start/archived_history.h"
+
+namespace etcdd::server {
+
+// The member's data before its failover.
+OwnData FormerData(const FailoverRecord& record);
+// Whether the peer comes from this member's cluster, with or without a failover in between.
+bool IsRelated(const FailoverRecord& own, const SurveyedPeer& peer);
+
+// Raises the record's term, highest revision and seen entries to what the sources show.
+void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRecord* record);
+
+// FailedPrecondition if a source knows of another cluster, which may still run where this member
+// does not reach it. The operator may overrule that.
+absl::Status CheckNoOtherCluster(const FailoverRecord& record, const Survey& peers,
+                                 const ArchivedHistory& archive);
+
+// FailedPrecondition if the sources show writes or revisions that `record` has not allowed for.
+absl::Status CheckNothingNew(const FailoverRecord& record, const Survey& peers,
+                             const ArchivedHistory& archive);
+
+}  // namespace etcdd::server

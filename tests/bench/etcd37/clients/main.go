@@ -1,0 +1,97 @@
+// clients ENDPOINT...: uses a cluster through etcd's Go client, and prints what happens.
+// tests/bench/faults/journal.py describes the records.
+// The clients "go-all" have all endpoints, and "go-one" has the first.
+// A line on the standard input ends the calls. The streams stay until the input ends.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+)
+
+const (
+	watchedPrefix = "/watched/"
+	heldLock      = "/held"
+)
+
+var (
+	forever = context.Background()
+	output  sync.Mutex
+)
+
+type record map[string]any
+
+func now() float64 { return float64(time.Now().UnixMicro()) / 1e6 }
+
+func emit(what, name string, fields record) {
+	fields["what"], fields["name"], fields["at"] = what, name, now()
+	output.Lock()
+	defer output.Unlock()
+	if err := json.NewEncoder(os.Stdout).Encode(fields); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// retry repeats a step of the set-up, which an election on a busy machine can fail.
+func retry[T any](step func() (T, error)) T {
+	for {
+		value, err := step()
+		if err == nil {
+			return value
+		}
+		log.Print(err)
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+func connect(endpoints []string) *clientv3.Client {
+	// These are gRPC's defaults, but their jitter would move a reconnection by seconds.
+	params := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 20 * time.Second}
+	params.Backoff.Jitter = 0
+	options := []grpc.DialOption{grpc.WithConnectParams(params)}
+	return retry(func() (*clientv3.Client, error) {
+		return clientv3.New(clientv3.Config{Endpoints: endpoints, DialOptions: options})
+	})
+}
+
+func main() {
+	endpoints := os.Args[1:]
+	calls := schedule{stop: make(chan struct{})}
+	one := connect(endpoints[:1])
+	// Each kind of call has its own client. In a shared one, the round robin could send all puts to
+	// the same member. The streams share the connections of the first kinds.
+	var all []*clientv3.Client
+	for range kinds {
+		all = append(all, connect(endpoints))
+	}
+	for i, endpoint := range endpoints {
+		member := retry(func() (*clientv3.StatusResponse, error) {
+			return one.Status(forever, endpoint)
+		}).Header.MemberId
+		streams{all[i], "go-all", i, member}.open()
+		if i == 0 {
+			streams{one, "go-one", i, member}.open()
+		}
+	}
+	for i, kind := range kinds {
+		calls.start(all[i], fmt.Sprint("go-all ", kind.name), kind.perSecondAll, kind.call)
+		calls.start(one, fmt.Sprint("go-one ", kind.name), kind.perSecondOne, kind.call)
+	}
+	emit("started", "go", record{})
+	bufio.NewScanner(os.Stdin).Scan()
+	close(calls.stop)
+	calls.running.Wait()
+	emit("stopped", "go", record{})
+	io.Copy(io.Discard, os.Stdin)
+}

@@ -1,0 +1,143 @@
+#!/usr/bin/python3 -B
+"""Runs the same clients through the same accidents on etcd and etcdd, and prints the table.
+
+It needs root. It reuses the saved runs of the same binary, and makes those that are missing or
+whose set-up has failed. The exit code is 1 if a cell is worse than etcd's, or a set-up fails.
+"""
+
+import argparse
+import concurrent.futures
+import fnmatch
+import hashlib
+import json
+import os
+import shutil
+import signal
+import sys
+import tempfile
+import threading
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+sys.path += [str(ROOT / "tests/e2e/harness"), str(ROOT / "tests/ecosystem")]
+
+import fault_table     # noqa: E402
+import isolated        # noqa: E402
+import patroni_client  # noqa: E402
+from rows import ACCIDENTS, ROWS  # noqa: E402
+
+# A start takes the most CPU, so the starts are spread over the length of a run.
+RUN_SECONDS = 36
+
+
+class Server:
+    """A binary, and its saved runs by row."""
+
+    def __init__(self, text, folder):
+        self.name, _, self.program = text.partition("=")
+        self._path = folder / f"{self.name}.json"
+        self._saved = json.loads(self._path.read_text()) if self._path.exists() else {"rows": {}}
+        self.rows = self._saved["rows"]
+
+    def copy_program(self, scratch):
+        """A build may replace the original meanwhile. The runs of another binary are dropped."""
+        self.program = shutil.copy(self.program, tempfile.mkdtemp(dir=scratch))
+        digest = hashlib.sha256(Path(self.program).read_bytes()).hexdigest()
+        if self._saved.get("sha256") != digest:
+            self._saved["sha256"] = digest
+            self.rows.clear()
+
+    def add(self, row, result):
+        self.rows[row].append(result)
+        new = self._path.with_suffix(".new")
+        new.write_text(json.dumps(self._saved))
+        new.replace(self._path)
+
+
+def selected_rows(text):
+    rows = {}
+    for pattern in text.split(","):
+        found = fnmatch.filter(ROWS, pattern if "/" in pattern else pattern + "/*")
+        if not found:
+            raise argparse.ArgumentTypeError(f"no row matches {pattern!r}; see --list")
+        rows.update(dict.fromkeys(found))
+    return list(rows)
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("servers", nargs="*", metavar="NAME[=PROGRAM]",
+                        help="a name alone shows its saved runs, and `etcd` is the reference "
+                             "(default: etcd 3.7 and the release build)")
+    parser.add_argument("--accidents", type=selected_rows, default="*",
+                        help="for example kill,partition*,full-disk/leader (default: all)")
+    parser.add_argument("--runs", type=int, default=3, help="of each row (default: 3)")
+    parser.add_argument("--at-once", type=int, default=8, help="clusters (default: 8)")
+    parser.add_argument("--results", type=Path, default=ROOT / "build/faults",
+                        help="the folder for NAME.json and the logs (default: build/faults)")
+    parser.add_argument("--again", action="store_true", help="drop the saved runs of these rows")
+    parser.add_argument("--list", action="store_true", help="describe the accidents")
+    options = parser.parse_args()
+    if min(options.runs, options.at_once) < 1:
+        parser.error("--runs and --at-once must be at least 1")
+    return options
+
+
+def run_missing(servers, options, scratch):
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    os.chmod(scratch, 0o755)  # for the user postgres
+    for server in servers:
+        server.copy_program(scratch)
+        for row in options.accidents:
+            server.rows[row] = [run for run in server.rows.get(row, [])
+                                if "counts" in run and not options.again]
+    tools = {"clients": isolated.build("clients"), "balancer": isolated.build("balancer"),
+             "template": f"{scratch}/postgres"}
+    patroni_client.make_template(tools["template"])
+    os.nice(-10)  # other work on the machine must not delay the members
+    starting, interrupted = threading.Lock(), threading.Event()
+
+    def run(server, row):
+        with starting:
+            if interrupted.wait(max(1, min(RUN_SECONDS / options.at_once, 5))):
+                return None
+            logs = options.results.resolve() / server.name / row / time.strftime("%m%d-%H%M%S")
+        result = isolated.run(logs, mode="measure", row=row, program=server.program, **tools)
+        return server, row, {**result, "logs": str(logs)}
+
+    with concurrent.futures.ThreadPoolExecutor(options.at_once) as pool:
+        try:
+            jobs = [pool.submit(run, server, row) for number in range(options.runs)
+                    for row in options.accidents for server in servers
+                    if number >= len(server.rows[row])]
+            for done, job in enumerate(concurrent.futures.as_completed(jobs), 1):
+                server, row, result = job.result()
+                server.add(row, result)
+                print(f"{done}/{len(jobs)}", server.name, row, result.get("setup_failure", ""),
+                      file=sys.stderr)
+        finally:
+            interrupted.set()
+
+
+def main():
+    options = parse_options()
+    if options.list:
+        for name, kind in ACCIDENTS.items():
+            print(f"{name:20} {','.join(kind.roles):16} {kind.__doc__}")
+        return 0
+    named = options.servers or [f"etcd={isolated.build()}",
+                                f"etcdd={ROOT}/build/release/cmd/etcdd/etcdd"]
+    servers = [Server(text, options.results) for text in named]
+    if to_run := [server for server in servers if server.program]:
+        if os.geteuid() != 0:
+            return "namespaces, loop devices and cgroups need root"
+        if missing := [each.program for each in to_run if not os.path.isfile(each.program)]:
+            return f"no such program: {missing[0]}"
+        with tempfile.TemporaryDirectory(prefix="etcdd-faults-") as scratch:
+            run_missing(to_run, options, scratch)
+    return 0 if fault_table.show({s.name: s.rows for s in servers}, options.accidents) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

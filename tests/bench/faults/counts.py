@@ -1,0 +1,58 @@
+"""Turns the journal of one run into counts for each client and kind. The README defines them."""
+
+import collections
+import itertools
+import re
+
+LATE_SECONDS = 5
+SILENT_SECONDS = 5
+
+
+def _texts(records):
+    return collections.Counter(re.sub(r"(\d+\.){3}\d+:\d+", "ADDRESS", record["error"])[:300]
+                               for record in records)
+
+
+def _calls(calls, began, stopped):
+    failed = [call for call in calls if "error" in call]
+    successes = [min(call["at"], stopped) for call in calls if "error" not in call]
+    times = sorted([began, *successes, stopped])
+    return {"calls": len(calls), "failed": len(failed),
+            "late": sum(call["began"] >= began + LATE_SECONDS for call in failed),
+            "gap": round(max(b - a for a, b in itertools.pairwise(times)), 1),
+            "failed_at": sorted(round(call["began"] - began, 1) for call in failed),
+            "errors": _texts(failed)}
+
+
+def _watch(journal, watch, revisions, over):
+    ends = journal.of_stream(watch, "end")
+    arrivals = {event["revision"]: event["at"] for event in journal.of_stream(watch, "event")}
+    closed = ends[0]["at"] if ends else over
+    puts = [call for call in journal.find("call") if call.get("revision")]
+    delay = max([0, *(arrivals.get(put["revision"], closed) - put["at"] for put in puts)])
+    got = [revision for revision in journal.revisions(watch) if revision <= revisions[-1]]
+    return {"ended": len(ends), "silent": int(delay > SILENT_SECONDS), "delay": round(delay, 1),
+            "missed": int(got != (revisions[:len(got)] if ends else revisions))}
+
+
+def count(journal, began, stopped, over, revisions, leases):
+    """The times are those of the accident, the last call and the end of the run. `revisions` of
+    the watched keys and `leases` are what the cluster has at the end."""
+    counts = {}
+    for name in sorted({call["name"] for call in journal.find("call")}):
+        calls = [call for call in journal.find("call", name) if call["at"] >= began]
+        counts[name] = _calls(calls, began, stopped)
+
+    def add(opened, **figures):
+        name = opened["name"]
+        total = counts.setdefault(name, {"errors": _texts(journal.find("end", name))})
+        for figure, value in figures.items():
+            total[figure] = (max if figure == "delay" else sum)([total.get(figure, 0), value])
+
+    for watch in journal.find("watch"):
+        add(watch, **_watch(journal, watch, revisions, over))
+    for session in journal.find("session"):
+        add(session, lost=bool(journal.of_stream(session, "end")) or session["lease"] not in leases)
+    for waiter in journal.find("waiter"):
+        add(waiter, unlocked=not journal.of_stream(waiter, "locked"))
+    return counts

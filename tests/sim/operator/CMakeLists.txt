@@ -1,0 +1,29 @@
+# See README.md. It is apart from the simulator, since a restore links RocksDB.
+etcdd_binary(NAME etcdd_operator_sim SOURCES checker.cc machines.cc main.cc operator.cc steps.cc
+  DEPENDS etcdd_backup etcdd_sim_archiver etcdd_cli11)
+add_dependencies(fast_tests etcdd_operator_sim)
+
+# Each of these has shown a fault.
+add_test(NAME sim_operator_stories COMMAND etcdd_operator_sim --story
+  "sites: cut m0, write, failover m0"
+  "standbys: cut m2, prepare m2, write, start m2"
+  "no-archive: stop all, prepare m2, start m0, write, stop m0, wait, start m2"
+  "standbys: stop all, failover m1, stop m1, overrule m2"
+  "standbys: stop all, failover m2, empty m2"
+  "standbys: stop all, failover m2, start m0, stop all, start m0"
+  "standbys: cut m2, write, overrule m2"
+  "no-archive: stop m0, failover m2, stop all, failover m1"
+  "no-archive: stop all, failover m2, stop m2, failover m1, start m2"
+  "no-archive: stop all, failover m2, start m0, stop all, empty m1, empty m2"
+  "growing: alone m2"
+  "growing: stop m0, alone m1, write, stop m1, start m0, pause m0, list m1")
+
+set(search --depth=1 --seeds=3000)
+if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
+  set(search --seeds=20)  # qemu is slow, and so is code that is not optimised
+endif()
+add_test(NAME sim_operator_seeds COMMAND etcdd_operator_sim ${search})
+set_tests_properties(sim_operator_stories sim_operator_seeds PROPERTIES LABELS fast TIMEOUT 900)
+set_tests_properties(sim_operator_seeds PROPERTIES COST 100)
+add_test(NAME sim_operator_slow COMMAND etcdd_operator_sim --depth=2 --seeds=20000)
+set_tests_properties(sim_operator_slow PROPERTIES LABELS slow TIMEOUT 3600)

@@ -1,0 +1,95 @@
+#pragma once
+
+// The checks of README.md. It knows every acknowledged write and every history, and works out what
+// a member could have known from its peers, the archive and its own disk. It calls none of the
+// product's decisions.
+//
+// Confined to the simulator's thread.
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+
+#include "tests/sim/operator/machines.h"
+
+namespace etcdd::sim {
+
+// The bootstrap id of a member that runs; 0: it has none.
+uint64_t HistoryOf(SimMember* member);
+bool Leads(SimMember* member);
+
+class StoryChecker {
+ public:
+  explicit StoryChecker(Machines* machines) : machines_(*machines) {}
+
+  // The first one, as "KIND: details"; empty: none.
+  const std::string& failure() const { return failure_; }
+  void Fail(const std::string& kind, const std::string& details);
+  size_t acknowledged() const { return acknowledged_.size(); }
+
+  void Write(SimMember* member);
+  void BeforeCommand(SimMember* member);
+  // The command has written a failover.
+  void AfterCommand(SimMember* member, bool overrules);
+  void BeforeStart(SimMember* member);
+  void AfterSetAside(const SimMember* member) { disks_.erase(member); }
+  // Returns whether the member has a failover that is forgotten from now on.
+  bool AfterDay(const SimMember* member) {
+    return disks_[member].is_forgotten = disks_[member].is_prepared;
+  }
+  void AfterTick();
+  // Requires: the members have had time to react.
+  void AfterStep();
+
+ private:
+  using Keys = std::set<std::string>;
+
+  struct History {
+    size_t number = 0;    // in the order in which they began
+    uint64_t parent = 0;  // that it has replaced
+    bool has_had_peers = false;
+    bool has_live_parent = false;           // the parent has had a leader since
+    std::map<int64_t, std::string> writes;  // acknowledged, by revision
+  };
+  // What the archive and the peers that a member reaches could tell it.
+  struct Evidence {
+    Keys keys;  // of the history on its disk
+    int64_t revision = 0;
+    uint64_t term = 0;
+    std::set<uint64_t> archived;  // histories
+    std::set<uint64_t> serving;   // histories
+    std::set<uint64_t> paused;    // histories whose leader is
+  };
+  struct Disk {
+    uint64_t history = 0;
+    uint64_t removed_id = 0;   // under which the member has heard of its removal
+    Keys announced;            // as lost, by the last failover
+    bool is_prepared = false;  // for a failover, by the command
+    uint64_t life_at_command = 0;
+    bool is_forgotten = false;
+    bool accepts_later_writes = false;
+    uint64_t life = 0;  // of the last server that was ready
+    Evidence at_command;
+    Evidence at_start;
+  };
+
+  Evidence Gather(SimMember* member);
+  void AddArchived(uint64_t own, Evidence* evidence);
+  void CheckNewHistory(SimMember* member);
+  void CheckHolds(SimMember* member, const std::string& key, const char* kind);
+  void CheckPair(SimMember* member, SimMember* other);
+  void CheckWaitsForWrites(SimMember* member);
+  bool Descends(uint64_t history, uint64_t ancestor);
+
+  Machines& machines_;
+  std::string failure_;
+  std::map<uint64_t, History> histories_;
+  std::map<const SimMember*, Disk> disks_;
+  Keys acknowledged_;
+  uint64_t keys_ = 0;
+  size_t history_count_ = 0;
+  Evidence before_command_;
+};
+
+}  // namespace etcdd::sim

@@ -1,0 +1,63 @@
+#pragma once
+
+// The simulated machines of one story, their network and their archive. No supervisor restarts a
+// process.
+//
+// Confined to the simulator's thread.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/backup/archive/catalog.h"
+#include "tests/server/backup/objects/memory_store.h"
+#include "tests/sim/operator/steps.h"
+#include "tests/sim/sim_member.h"
+
+namespace etcdd::sim {
+
+class Machines {
+ public:
+  Machines(const Layout& layout, uint64_t seed, bool is_verbose);
+  ~Machines();
+
+  const std::vector<SimMember*>& all() const { return all_; }
+  SimNetwork& network() { return network_; }
+  archive::Catalog Catalog();
+  void Note(const std::string& text) { trace_.Add(scheduler_.Now(), text); }
+  void Advance(absl::Duration duration) { scheduler_.RunUntil(scheduler_.Now() + duration); }
+
+  // Its next start has `auto` and lists all machines, or has `new` and lists only itself.
+  void SetList(SimMember* member, bool lists_all);
+  void Stop(SimMember* member);
+  // `etcddutl set-aside`. Requires here and below: the member is stopped.
+  void SetAside(SimMember* member);
+  // Starts `etcddutl failover`.
+  void StartFailover(SimMember* member, bool ignores_archive);
+  // `acknowledged` gets the revision. Requires: the member runs.
+  void Put(SimMember* member, const std::string& key, std::function<void(int64_t)> acknowledged);
+
+  bool AreLinked(const SimMember* a, const SimMember* b) const;
+  // Whether the operator reads `words`: why the process waits, or what it printed before it ended.
+  bool Says(const SimMember* member, const char* words) const;
+  std::string TextOf(const SimMember* member) const;
+
+ private:
+  MemberSettings SettingsOf(int index);
+  void AddArchive(SimMember* member, server::RunParts* parts);
+  std::string& OutputOf(const SimMember* member);
+
+  const Layout& layout_;
+  Scheduler scheduler_;
+  SimStrand world_{&scheduler_, nullptr};
+  Trace trace_;
+  SimNetwork network_;
+  objects::MemoryBucket bucket_;
+  std::vector<std::unique_ptr<SimMember>> members_;
+  std::vector<SimMember*> all_;
+  std::vector<std::string> outputs_;  // of each machine's last process
+};
+
+}  // namespace etcdd::sim

@@ -1,0 +1,321 @@
+#include "tests/sim/operator/operator.h"
+
+#include <algorithm>
+#include <functional>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "tests/sim/operator/checker.h"
+#include "tests/sim/operator/machines.h"
+
+namespace etcdd::sim {
+namespace {
+
+constexpr absl::Duration kStoryTick = absl::Milliseconds(100);
+// For an election, an upload, or a member to hear of another cluster.
+constexpr absl::Duration kReaction = absl::Seconds(3);
+constexpr absl::Duration kPatience = absl::Seconds(20);
+constexpr int kAdviceRoundsMax = 8;
+constexpr int kWritesInFlight = 6;
+
+class Operator {
+ public:
+  Operator(const Story& story, bool is_verbose)
+      : layout_(*story.layout), machines_(layout_, story.seed, is_verbose) {}
+
+  const std::string& failure() const { return checker_.failure(); }
+
+  void Found() {
+    SimMember* const first = all_.front();
+    if (layout_.grows) {
+      Take({Verb::kAlone, 0});
+      Take({Verb::kWrite});
+      Take({Verb::kList, 0});
+      return;
+    }
+    for (SimMember* const member : all_) Restart(member);
+    if (!Await([this] { return IsWhole(); })) return checker_.Fail("no cluster forms", Reasons());
+    if (SimMember* const leader = Leader(); leader != first) {
+      leader->strand().Post([leader, id = first->id()] {
+        leader->server().leadership().Move(id, [](auto, auto) {});
+      });
+      Await([first] { return Leads(first); });
+    }
+    Take({Verb::kWrite});
+  }
+
+  // False: the step has changed nothing.
+  bool Take(const Step& step) {
+    machines_.Note("== " + step.Text());
+    bool has_effect = step.verb == Verb::kAdvice && FollowAdvice();
+    for (SimMember* const member : all_) {
+      if (step.Includes(layout_, member->index())) has_effect |= TakeOn(member, step);
+    }
+    if (has_effect) Settle();
+    return has_effect;
+  }
+
+  void Recover() {
+    for (const Verb verb : {Verb::kHeal, Verb::kList, Verb::kStart}) Take({verb});
+    for (int round = 0; !Await([this] { return IsWhole(); }, (1 + round) * kReaction); ++round) {
+      if (!failure().empty()) return;
+      if (round == kAdviceRoundsMax) return checker_.Fail("the advice leads nowhere", Reasons());
+      Take({Verb::kAdvice});
+    }
+    const size_t before = checker_.acknowledged();
+    Take({Verb::kWrite});
+    if (checker_.acknowledged() == before) checker_.Fail("the cluster takes no write", Reasons());
+  }
+
+  // Nothing that has happened may stand in the way of the next failover.
+  void LoseAllButOne() {
+    const auto follower = std::find_if_not(all_.rbegin(), all_.rend(), Leads);
+    SimMember* const survivor = *follower;
+    Await([&] { return !layout_.has_archive || IsArchived(survivor); });
+    Take({Verb::kStop});
+    Take({Verb::kFailover, survivor->index()});
+    if (!Leads(survivor)) checker_.Fail("a needless refusal of a failover", Reasons());
+  }
+
+ private:
+  static server::Config& Flags(SimMember* member) { return member->settings().flags; }
+
+  bool Await(const std::function<bool()>& done, absl::Duration at_most = kPatience) {
+    for (; failure().empty() && !done(); at_most -= kStoryTick) {
+      if (at_most <= absl::ZeroDuration()) return false;
+      machines_.Advance(kStoryTick);
+      checker_.AfterTick();
+    }
+    return failure().empty();
+  }
+
+  void Settle() {
+    const auto is_deciding = [this](SimMember* member) {
+      return machines_.Says(member, "it looks for a quorum") ||
+             machines_.Says(member, "it asks its peers");
+    };
+    Await([&] { return std::ranges::none_of(all_, is_deciding); });
+    Await([] { return false; }, kReaction);
+    checker_.AfterStep();
+  }
+
+  SimMember* Leader() const {
+    const auto found = std::ranges::find_if(all_, Leads);
+    return found == all_.end() ? nullptr : *found;
+  }
+
+  bool IsWhole() const {
+    SimMember* const leader = Leader();
+    return leader != nullptr && std::ranges::all_of(all_, [leader](SimMember* member) {
+             return member->ready() && member->server().leader() == leader->id() &&
+                    (Flags(member).standby || !member->server().is_learner()) &&
+                    HistoryOf(member) == HistoryOf(leader);
+           });
+  }
+
+  bool IsArchived(SimMember* member) {
+    return std::ranges::any_of(machines_.Catalog().timelines, [member](const auto& timeline) {
+      return timeline.BootstrapId() == HistoryOf(member) &&
+             timeline.newest.revision == member->server().store().revision();
+    });
+  }
+
+  std::string Reasons() const {
+    std::string text;
+    for (SimMember* const member : all_) {
+      absl::StrAppend(&text, "\n  ", member->name(), member->running() ? " runs" : ": ",
+                      member->ready() ? ", ready" : "", machines_.TextOf(member));
+    }
+    return text;
+  }
+
+  // --- Steps ---
+
+  bool TakeOn(SimMember* member, const Step& step) {
+    using enum Verb;
+    const bool was_alive = member->alive();
+    switch (step.verb) {
+      case kWrite:
+        if (!Leads(member)) return false;
+        checker_.Write(member);
+        return true;
+      case kStop:
+        machines_.Stop(member);
+        return was_alive;
+      case kStart:
+        if (!was_alive) Restart(member);
+        return !was_alive;
+      case kPause:
+        if (!member->running() || member->paused()) return false;
+        member->SetPaused(true);
+        return true;
+      case kCut:
+        return CutOff(member, step);
+      case kHeal:
+        return Heal(member);
+      case kEmpty:
+        Empty(member);
+        return true;
+      case kPrepare:
+        return RunCommand(member, /*overrules=*/false) || was_alive;
+      case kFailover:
+      case kOverrule:
+        return FailOver(member, step.verb == kOverrule) || was_alive;
+      case kForce:
+        Flags(member).force_new_cluster = true;
+        Restart(member);
+        Flags(member).force_new_cluster = false;
+        return true;
+      case kRestore:
+        Empty(member);
+        Flags(member).backup.restores_if_empty = true;
+        Restart(member);
+        return true;
+      case kAlone:
+      case kList:
+        if (Flags(member).IsAuto() == (step.verb == kList)) return false;
+        machines_.SetList(member, step.verb == kList);
+        Restart(member);
+        return true;
+      case kWait:
+        member->clock().JumpWall(absl::Hours(24));
+        return checker_.AfterDay(member);
+      case kAdvice:
+        break;
+    }
+    return false;
+  }
+
+  void Restart(SimMember* member) {
+    machines_.Stop(member);
+    checker_.BeforeStart(member);
+    member->Start();
+  }
+
+  void Empty(SimMember* member) {
+    machines_.Stop(member);
+    machines_.SetAside(member);
+    checker_.AfterSetAside(member);
+  }
+
+  bool SetLink(SimMember* a, SimMember* b, bool is_up) {
+    if (machines_.AreLinked(a, b) == is_up) return false;
+    machines_.network().Cut(a->index(), b->index(), !is_up);
+    machines_.network().Cut(b->index(), a->index(), !is_up);
+    return true;
+  }
+
+  // Its clients are writing at that moment.
+  bool CutOff(SimMember* member, const Step& step) {
+    bool has_effect = false;
+    for (SimMember* const other : all_) {
+      if (!step.Includes(layout_, other->index())) has_effect |= SetLink(member, other, false);
+    }
+    for (int i = 0; has_effect && Leads(member) && i < kWritesInFlight; ++i) checker_.Write(member);
+    return has_effect;
+  }
+
+  bool Heal(SimMember* member) {
+    bool has_effect = member->paused();
+    if (has_effect) member->SetPaused(false);
+    for (SimMember* const other : all_) has_effect |= SetLink(member, other, true);
+    return has_effect;
+  }
+
+  bool RunCommand(SimMember* member, bool overrules) {
+    machines_.Stop(member);
+    checker_.BeforeCommand(member);
+    machines_.StartFailover(member, overrules);
+    if (!Await([member] { return !member->alive(); })) checker_.Fail("the command hangs", "");
+    if (!machines_.Says(member, "is the only voter")) return false;
+    checker_.AfterCommand(member, overrules);
+    return true;
+  }
+
+  bool FailOver(SimMember* member, bool overrules) {
+    if (!RunCommand(member, overrules)) return false;
+    Restart(member);
+    return true;
+  }
+
+  // --- Advice: what the members and the command print, and doctor's remedies ---
+
+  bool FollowAdvice() {
+    if (IsWhole()) return false;
+    machines_.Note("the members say:" + Reasons());
+    if (SimMember* const leader = Leader()) return JoinAllTo(leader);
+    for (SimMember* const member : all_) {
+      if (machines_.Says(member, "--backup-restore-")) return Restore(member);
+      if (!machines_.Says(member, "list only this member")) continue;
+      // The operator chooses the first of several clusters of one.
+      JoinAllTo(member);
+      Restart(member);
+      return true;
+    }
+    return RegainQuorum();
+  }
+
+  bool JoinAllTo(SimMember* kept) {
+    bool has_effect = false;
+    for (SimMember* const member : all_) {
+      if (member == kept) continue;
+      const bool is_second_cluster = member->running() && HistoryOf(member) != HistoryOf(kept);
+      if (is_second_cluster || machines_.Says(member, " away")) Empty(member);
+      if (member->alive()) continue;
+      Restart(member);
+      has_effect = true;
+    }
+    return has_effect;
+  }
+
+  bool Restore(SimMember* adviser) {
+    const bool names_timeline = machines_.Says(adviser, "--backup-restore-timeline");
+    for (SimMember* const member : all_) {
+      server::BackupConfig& backup = Flags(member).backup;
+      backup.restores_if_empty = true;
+      if (names_timeline) backup.restore_timeline = machines_.Catalog().timelines.back().id.Name();
+      Restart(member);
+    }
+    return true;
+  }
+
+  // Tries each member, and overrules a refusal only where that is offered and nothing else helps.
+  bool RegainQuorum() {
+    for (const bool may_overrule : {false, true}) {
+      for (SimMember* const member : all_) {
+        if (machines_.Says(member, "this member is empty")) continue;
+        if (FailOver(member, /*overrules=*/false)) return true;
+        const bool overrules = may_overrule && machines_.Says(member, "--ignore-archive");
+        if (overrules && FailOver(member, /*overrules=*/true)) return true;
+        Restart(member);
+        Settle();
+        if (Leader() != nullptr) return true;
+      }
+    }
+    return true;
+  }
+
+  const Layout& layout_;
+  Machines machines_;
+  const std::vector<SimMember*>& all_ = machines_.all();
+  StoryChecker checker_{&machines_};
+};
+
+}  // namespace
+
+Outcome Play(const Story& story, PlayOptions options) {
+  Operator person(story, options.is_verbose);
+  Outcome outcome;
+  person.Found();
+  for (const Step& step : story.steps) {
+    if (person.failure().empty()) outcome.ends_with_effect = person.Take(step);
+  }
+  if (outcome.ends_with_effect || !options.skips_idle_end) {
+    if (person.failure().empty()) person.Recover();
+    if (person.failure().empty()) person.LoseAllButOne();
+  }
+  outcome.failure = person.failure();
+  return outcome;
+}
+
+}  // namespace etcdd::sim

@@ -229,6 +229,9 @@ absl::StatusOr<Unusable> Rehearse(objects::ObjectStore& store, const Expectation
   result->proof = LastTest(own);
   if (expected.trusts_records) result->recorded = RecordedFaults(catalog, own);
   result->other_cluster = OtherLiveCluster(catalog, own, expected);
+  result->is_left_for_clock = std::ranges::any_of(catalog.origins, [&](const Origin& one) {
+    return one.parent == own.id && one.reason == Origin::Reason::kClock;
+  });
   const replay::RecoveryRequest request{
       own.id.Name(), {}, expected.now, expected.options.retention};
   ETCDD_ASSIGN_OR_RETURN(const replay::RecoveryPlan plan, replay::PlanRecovery(catalog, request));

@@ -69,6 +69,8 @@ struct DryRun {
   std::string timeline;  // the member's; empty: it was not found
   // The timelines that have a log, if the member's is gone or is not the one that a restore takes.
   std::optional<std::set<std::string>> contenders;
+  // A member has begun another timeline, because this one ends in the future by its clock.
+  bool is_left_for_clock = false;
   std::optional<File> proof;  // the last restore test of a base that is still there
   Faults recorded;
 

@@ -133,8 +133,8 @@ void RecoveryCheck::OnResult(DryRun result) {
     }
     if (result.timeline.empty()) wal_archiver_.LookAgain();
   }
-  // The other writer may be a follower that has begun a timeline for its wrong clock.
-  if (wal_archiver_.ships() && !result.other_cluster.empty()) wal_archiver_.LookAgain();
+  // No member returns to such a timeline, so its uploader must follow the others.
+  if (wal_archiver_.ships() && result.is_left_for_clock) wal_archiver_.LookAgain();
   if (wal_archiver_.ships() && result.files_lost_before.has_value() &&
       std::exchange(reported_loss_, result.files_lost_before) != result.files_lost_before) {
     ++losses_;

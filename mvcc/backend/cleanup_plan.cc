@@ -225,8 +225,9 @@ uint64_t GarbagePressure::PutBytesPerSecondMax() const {
   return std::max(kPutBytesPerSecondMin, (limit_bytes - std::min(limit_bytes, used_bytes)) / 2);
 }
 
-void KeepGrowingTables(uint64_t size_bytes_max, std::vector<TableState>* tables) {
-  uint64_t bytes = 0;
+void KeepGrowingTables(uint64_t size_bytes_max, uint64_t newer_bytes,
+                       std::vector<TableState>* tables) {
+  uint64_t bytes = newer_bytes;
   for (const TableState& table : *tables) bytes += table.live_bytes() + table.growth_bytes;
   if (bytes < GrownBytesMax(size_bytes_max)) return;
   for (TableState& table : *tables) {

@@ -91,7 +91,9 @@ inline uint64_t GrownBytesMax(uint64_t size_bytes_max) { return size_bytes_max /
 
 // Marks the tables that a rewrite would enlarge as kept, if the live data would otherwise exceed
 // GrownBytesMax. Their garbage stays until all of their records are deleted, or the data fits.
-void KeepGrowingTables(uint64_t size_bytes_max, std::vector<TableState>* tables);
+// `newer_bytes` is the data that is not in `tables` yet.
+void KeepGrowingTables(uint64_t size_bytes_max, uint64_t newer_bytes,
+                       std::vector<TableState>* tables);
 
 CleanupPlan PlanCleanup(const CleanupState& state);
 

@@ -49,6 +49,13 @@ uint64_t RocksSizes::last_flush() const {
   return later_flushes_.empty() ? measured_flush_ : later_flushes_.rbegin()->first;
 }
 
+uint64_t RocksSizes::BytesAfter(uint64_t flush) const {
+  uint64_t sum = IntProperty(db_, families_.key, Properties::kCurSizeAllMemTables);
+  const absl::MutexLock lock(&mu_);
+  for (const auto& [table, bytes] : later_flushes_) sum += table > flush ? bytes : 0;
+  return sum;
+}
+
 void RocksSizes::OnMeasured(uint64_t last_flush, const std::vector<TableState>& tables,
                             const GarbagePressure& pressure) {
   const absl::MutexLock lock(&mu_);

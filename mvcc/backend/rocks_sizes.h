@@ -43,6 +43,8 @@ class RocksSizes {
   void OnFlush(uint64_t table, uint64_t bytes);
   // The number of the newest such table.
   uint64_t last_flush() const;
+  // The bytes of the memtables, and of the tables that were flushed after this one.
+  uint64_t BytesAfter(uint64_t flush) const;
   // Takes a new measurement from the cleaner, which covers the flushes up to `last_flush`.
   void OnMeasured(uint64_t last_flush, const std::vector<TableState>& tables,
                   const GarbagePressure& pressure);

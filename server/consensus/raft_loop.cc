@@ -34,8 +34,9 @@ RaftLoop::RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::R
       node_(std::move(node)),
       writer_(parts_.writer, std::move(wal), storage_.get(),
               [this](WalJob& job) { FinishWalJob(job); }),
+      // Nobody repeats a dropped proposal in its term, so a leader holds a whole write window.
       proposals_(node_.get(), parts_.application, parts_.clock,
-                 {options.request_timeout, storage_->limits().inflight_bytes}),
+                 {options.request_timeout, 3 * storage_->limits().inflight_bytes}),
       throttle_(std::make_unique<Throttle>(
           Throttle::Parts{node_.get(), parts_.clock, &proposals_, parts_.application,
                           [this](raft::Message message) {

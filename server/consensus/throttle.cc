@@ -71,6 +71,7 @@ void Throttle::Step(raft::Message message) {
 }
 
 void Throttle::OnTick() {
+  window_.OnTick(parts_.clock->Monotonic());
   DropAppendsBefore(parts_.node->term());
   writes_.EraseIf([this](const Write& write) { return !CheckWanted(write); });
   puts_.EraseIf([this](const Put& put) {

@@ -19,7 +19,6 @@ bool WriteWindow::IsOpen(absl::Duration now) const {
 }
 
 void WriteWindow::Add(uint64_t id, uint64_t bytes, absl::Duration now) {
-  while (!writes_.empty() && now - writes_.front().sent_at > kInFlightForMax) RemoveOldest();
   writes_.push_back({id, bytes, now});
   ids_.insert(id);
   bytes_ += bytes;
@@ -36,6 +35,10 @@ void WriteWindow::OnApplied(absl::Span<const uint64_t> ids) {
   for (const uint64_t id : ids) {
     while (ids_.contains(id)) RemoveOldest();
   }
+}
+
+void WriteWindow::OnTick(absl::Duration now) {
+  while (!writes_.empty() && now - writes_.front().sent_at > kInFlightForMax) RemoveOldest();
 }
 
 void WriteWindow::RemoveOldest() {

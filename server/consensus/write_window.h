@@ -29,6 +29,8 @@ class WriteWindow {
   bool TakeAllowance(uint64_t bytes);
   // Ignores the writes of other members.
   void OnApplied(absl::Span<const uint64_t> ids);
+  // Forgets the writes that are so old that they were probably lost.
+  void OnTick(absl::Duration now);
 
   uint64_t bytes() const { return bytes_; }
 

@@ -105,6 +105,28 @@ TEST_F(ShareScenario, MetricsShowTheWindowAndTheTimeHeldBack) {
   Finish();
 }
 
+TEST_F(ShareScenario, AFailedLeadershipTransferDropsNoWriteOfAFollowersWindow) {
+  Start(3, [](MemberSettings* settings) {
+    settings->flags.features.write_window = true;
+    settings->log = {.inflight_bytes = 4 * kValueBytes, .window_bytes = 12 * kValueBytes};
+  });
+  SimMember* const leader = Leader();
+  SimMember* const follower = Follower(0);
+  SimMember* const target = Follower(1);
+  Cut(target, true);
+  leader->strand().Post([leader, id = IdOf(target)] {
+    leader->server().leadership().Move(id, [](const absl::Status&, const std::string&) {});
+  });
+  for (int i = 0; i < 10; ++i) {
+    RunFor(absl::Milliseconds(20));
+    SendCareless(follower, PutOf("careless", kValueBytes));
+  }
+  ASSERT_EQ(answered_, 0U);
+  EXPECT_TRUE(RunUntil(absl::Seconds(2), [this] { return answered_ == 10; })) << answered_;
+  Cut(target, false);
+  Finish();
+}
+
 TEST_F(ShareScenario, WithoutTheGateNoWriteWaits) {
   StartThree(/*has_window=*/false);
   LimitBandwidth();

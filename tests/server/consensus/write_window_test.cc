@@ -42,6 +42,7 @@ TEST(WriteWindowTest, AMemberThatAppliesNothingForgetsOldWrites) {
   WriteWindow window(1000);
   window.Add(1, 1000, {});
   window.Add(2, 1, absl::Minutes(2));
+  window.OnTick(absl::Minutes(2));
   EXPECT_EQ(window.bytes(), 1U);
 }
 

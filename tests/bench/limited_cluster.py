@@ -94,7 +94,7 @@ def new_disks(stack: contextlib.ExitStack, count: int, folder: str, delay_ms: fl
 
 @contextlib.contextmanager
 def started(server: tls_cluster.Server, size: int, folder: str, delay_ms: float,
-            jitter_ms: float) -> Iterator[dict]:
+            jitter_ms: float, one_way_seconds: float = _ONE_WAY_SECONDS) -> Iterator[dict]:
     """Yields the running members, each with its Disk. The disks have no limit yet."""
     with contextlib.ExitStack() as stack:
         disks = new_disks(stack, size, folder, delay_ms, jitter_ms)
@@ -105,8 +105,8 @@ def started(server: tls_cluster.Server, size: int, folder: str, delay_ms: float,
             member.Cluster(size, "--quota-backend-bytes", str(16 << 30), places=places))
         for m in cluster.members:
             m.args += [tls_cluster.fill(flag, shared=top, own=m.scratch) for flag in server.flags]
-        if size > 1:
-            delay_peers(stack, cluster.members, _ONE_WAY_SECONDS)
+        if size > 1 and one_way_seconds:
+            delay_peers(stack, cluster.members, one_way_seconds)
         yield dict(zip(cluster.start().members, disks))
 
 

@@ -269,7 +269,7 @@ constexpr FlagRow kFlags[] = {
     {"backup-restore-if-empty", T::kBool, "false", "", G::kOwn, S::kWorks,
      "restore the latest backup if no member has data; needs --initial-cluster-state=auto"},
     {"backup-restore-timeline", T::kString, "", "", G::kOwn, S::kWorks,
-     "the timeline that --backup-restore-if-empty restores, from `etcddutl backup list`"},
+     "what --backup-restore-if-empty restores: TIMELINE, TIMELINE@TIME or @TIME (RFC 3339)"},
     {"backup-read-only", T::kBool, "false", "", G::kOwn, S::kWorks,
      "never write to --backup-url; for a rehearsal of --backup-restore-if-empty"},
     {"backup-retention", T::kDuration, "7d", "", G::kOwn, S::kWorks,

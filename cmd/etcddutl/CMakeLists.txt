@@ -3,9 +3,10 @@ etcdd_library(
   NAME etcdd_utl
   SOURCES advice.cc environment_file.cc lowered_view.cc migrate/migration_plan.cc
     migrate/migration_run.cc output.cc read_commands.cc restore_target.cc source.cc terminal.cc
-    write_commands.cc restore_options.cc confirm.cc
+    write_commands.cc restore_options.cc confirm.cc scratch_dir.cc
   HEADERS commands.h confirm.h environment_file.h lowered_view.h migrate/migration_plan.h
-    migrate/migration_run.h output.h restore_options.h restore_target.h source.h terminal.h
+    migrate/migration_run.h output.h restore_options.h restore_target.h scratch_dir.h source.h
+    terminal.h
   DEPENDS etcdd_backup etcdd_base absl::status absl::statusor absl::strings
   PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_mvcc etcdd_proto etcdd_raft
     etcdd_rocks_backend etcdd_member etcdd_wal)
@@ -20,14 +21,14 @@ etcdd_library(
     undo/kubernetes/object_graph.cc undo/kubernetes/selection.cc
     archive/deletion_hazards.cc undo/branch.cc undo/store_reader.cc undo/lost/deletions.cc
     undo/lost/lost_plan.cc undo/lost/lost_writes.cc undo/lost/old_history.cc
-    undo/lost/stopped_member.cc
+    undo/lost/stopped_member.cc undo/recent_deletions.cc
   HEADERS archive/commands.h archive/open_archive.h archive/work.h undo/cluster.h undo/plan.h
     undo/put_back.h undo/report.h undo/then.h undo/undo.h
     undo/kubernetes/deletion.h undo/kubernetes/object.h undo/kubernetes/object_graph.h
     undo/kubernetes/selection.h
     archive/deletion_hazards.h undo/branch.h undo/store_reader.h undo/lost/deletions.h
     undo/lost/lost_plan.h undo/lost/lost_writes.h undo/lost/old_history.h
-    undo/lost/stopped_member.h
+    undo/lost/stopped_member.h undo/recent_deletions.h
   DEPENDS etcdd_client etcdd_replay etcdd_utl
   PRIVATE_DEPENDS etcdd_rocks_backend)
 
@@ -54,7 +55,7 @@ etcdd_binary(NAME etcddutl
     migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc number_flags.cc
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc
     usage/quota.cc usage/rows.cc failover_command.cc undo/lost/lost_writes_command.cc
-    doctor/checked_overview.cc init/init_command.cc set_aside_command.cc
+    doctor/checked_overview.cc init/init_command.cc set_aside_command.cc help.cc restore_command.cc
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
     etcdd_member etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport
     etcdd_utl etcdd_flags etcdd_utl_archive etcdd_host etcdd_rocks_backend etcdd_utl_init

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/subcommands.h"
 #include "server/base/log/log_rotation.h"
 #include "server/base/status_macros.h"
@@ -94,8 +95,20 @@ void AddAuditCommand(CLI::App& app, const std::string& form, std::function<absl:
       ->required()
       ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
   verify.add_option("--hash", flags->hash, "Require this hash, printed by an earlier verify");
-  verify.callback(
-      [&run, &form, flags] { run = [&form, flags] { return VerifyAuditLog(*flags, form); }; });
+  AddSettingsFlags(verify);
+  RequireUnlessSettings(verify, "FILE");
+  const auto work = [&verify, &form, flags]() -> absl::Status {
+    if (flags->paths.empty()) {
+      ETCDD_ASSIGN_OR_RETURN(const server::Config config, ReadSettings(verify));
+      if (!config.audit_log.path.starts_with('/')) {
+        return absl::FailedPreconditionError(
+            "the member's settings name no audit log by its full path. Give FILE");
+      }
+      flags->paths = {config.audit_log.path};
+    }
+    return VerifyAuditLog(*flags, form);
+  };
+  verify.callback([&run, work] { run = work; });
 }
 
 }  // namespace etcdd::utl

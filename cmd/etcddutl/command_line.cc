@@ -13,6 +13,10 @@ namespace {
 const CLI::App* Meant(const CLI::App& parent, const std::string& word) {
   // `i` is a released abbreviation, although `init` begins so too.
   if (word == "i") return Meant(parent, "import");
+  // So are these, although `restore` begins so too.
+  if (parent.get_parent() == nullptr && (word == "r" || word == "re" || word == "res")) {
+    return Meant(parent, "resize");
+  }
   const CLI::App* meant = nullptr;
   for (const CLI::App* each : parent.get_subcommands({})) {
     if (each->check_name(word)) return each;
@@ -87,8 +91,6 @@ std::vector<std::string> WriteOut(const CLI::App& app, std::vector<std::string> 
       if (meant == nullptr) break;  // a mistake, which the parser finds
       if (!meant->check_name(word)) word = meant->get_name();
       command = meant;
-    } else if (Meant(app, word) != nullptr) {
-      word.insert(0, "./");
     }
   }
   return words;

@@ -14,8 +14,7 @@ namespace etcdd::utl {
 // etcddutl.
 std::string CalledAs(std::string_view program);
 
-// `words` as the parser wants them: shortened commands are written out where only one is meant, and
-// a file that is named like a command gets a path, or it would be taken for that.
+// `words` as the parser wants them: shortened commands are written out where only one is meant.
 // FLAG=VALUE becomes two words: CLI11 would take the next word for an empty value, and keep the "="
 // of a short flag. Connection flags (connection.h) may stand before the name of their command.
 std::vector<std::string> WriteOut(const CLI::App& app, std::vector<std::string> words);

@@ -18,8 +18,10 @@ bool WillAsk(const Consent& consent) {
 }
 
 std::string PlanText(const std::vector<std::string>& steps) {
-  std::string text = "Plan:\n";
-  for (const std::string& step : steps) absl::StrAppend(&text, "  ", ForTerminal(step), ".\n");
+  std::string text;
+  for (const std::string& step : steps) {
+    absl::StrAppend(&text, text.empty() ? "Plan: " : "      ", ForTerminal(step), ".\n");
+  }
   return text;
 }
 

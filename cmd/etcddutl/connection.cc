@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -173,7 +174,15 @@ absl::Status SetUser(const FlagTexts& texts, client::ClientOptions* options) {
 
 }  // namespace
 
-Connection::Connection(CLI::App& command) : command_(&command) {
+Connection::Connection(CLI::App& command)
+    : command_(&command), takes_settings_(command.get_option_no_throw("--env-file") == nullptr) {
+  if (takes_settings_) {
+    AddSettingsFlags(command);
+    command.get_option("--env-file")
+        ->description(
+            "Read a client's etcdctl.env from `init`, or a member's settings, such as "
+            "/etc/default/etcdd. A member's settings have no client certificate");
+  }
   for (const ConnectionFlag& flag : kConnectionFlags) {
     const std::string names =
         absl::StrCat(flag.short_name, *flag.short_name == '\0' ? "--" : ",--", flag.name);
@@ -186,7 +195,32 @@ Connection::Connection(CLI::App& command) : command_(&command) {
   }
 }
 
+absl::Status Connection::TakeSettings() const {
+  ETCDD_ASSIGN_OR_RETURN(FlagTexts variables, ReadClientVariables(*command_));
+  const bool is_of_member = variables.empty();
+  std::string& endpoints = variables[VariableOf("endpoints")];
+  if (is_of_member) {
+    ETCDD_ASSIGN_OR_RETURN(const server::Config config, ReadSettings(*command_));
+    if (IsGiven("endpoints") || IsGiven("discovery-srv")) return absl::OkStatus();
+    endpoints = absl::StrJoin(server::UrlTexts(config.advertise_client_urls), ",");
+    variables[VariableOf("cacert")] = config.client_tls.trusted_ca_file;
+  }
+  const std::string of_shell = FromEnvironment("endpoints");
+  if (!of_shell.empty() && !endpoints.empty() && of_shell != endpoints) {
+    return absl::InvalidArgumentError(
+        "ETCDCTL_ENDPOINTS and --env-file name different endpoints: unset the ETCDCTL_* variables "
+        "or leave out --env-file");
+  }
+  for (const ConnectionFlag& flag : kConnectionFlags) {
+    const std::string& value = variables[VariableOf(flag.name)];
+    if (value.empty() || IsGiven(flag.name)) continue;
+    command_->get_option(absl::StrCat("--", flag.name))->add_result(value);
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<client::ClientOptions> Connection::Options() const {
+  if (takes_settings_ && HasSettings(*command_)) ETCDD_RETURN_IF_ERROR(TakeSettings());
   FlagTexts texts;
   for (const ConnectionFlag& flag : kConnectionFlags) {
     ETCDD_ASSIGN_OR_RETURN(texts[flag.name], TextOf(*command_, flag));

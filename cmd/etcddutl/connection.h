@@ -24,6 +24,8 @@ namespace etcdd::utl {
 class Connection {
  public:
   // Adds the flags to `command`, which must outlive this object. Its subcommands take them too.
+  // It also adds --env-file and --config-file, as their defaults. If the command has those two
+  // already, they do not choose the cluster.
   explicit Connection(CLI::App& command);
 
   // The rest requires that the command line is parsed.
@@ -42,7 +44,11 @@ class Connection {
   std::string Form() const;
 
  private:
-  const CLI::App* command_;
+  // Sets the flags that the settings have, and that neither a flag nor a variable gives.
+  absl::Status TakeSettings() const;
+
+  CLI::App* command_;
+  bool takes_settings_;
 };
 
 // For "--endpoints", "-d" and the like. Nothing if `flag` is no connection flag.

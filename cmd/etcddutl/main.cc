@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
 #include <functional>
 #include <iostream>
 #include <sstream>
@@ -15,7 +16,9 @@
 #include "cmd/etcddutl/command_line.h"
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/completion.h"
+#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/foreign_commands.h"
+#include "cmd/etcddutl/help.h"
 #include "cmd/etcddutl/init/init_command.h"
 #include "cmd/etcddutl/member_flags.h"
 #include "cmd/etcddutl/member_settings.h"
@@ -48,6 +51,7 @@ struct Flags {
   std::string wal_dir;
   std::string ignored;
   bool is_ignored = false;
+  bool yes = false;
 };
 
 using Command = std::function<absl::Status()>;
@@ -62,6 +66,27 @@ Command WithOneFile(const Flags& flags, std::string command,
   };
 }
 
+// Fills the flags of `command` from the member's settings first.
+Command WithSettings(CLI::App& command, Command run) {
+  return [&command, run = std::move(run)] {
+    ETCDD_RETURN_IF_ERROR(ApplySettings(command));
+    return run();
+  };
+}
+
+absl::Status PrepareExport(CLI::App& command, Flags& flags) {
+  if (command.count("FILE") == 0) {  // the settings stand for SOURCE, so the one argument is FILE
+    if (flags.path.empty()) return absl::FailedPreconditionError("FILE is required");
+    flags.export_path = flags.path;
+    command.get_option("SOURCE")->clear();
+  }
+  ETCDD_RETURN_IF_ERROR(ApplySettings(command));
+  std::error_code error;
+  if (!std::filesystem::is_regular_file(flags.export_path, error)) return absl::OkStatus();
+  return Confirm({"Overwrite " + flags.export_path + " with a snapshot of " + flags.path},
+                 {.yes = flags.yes});
+}
+
 void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
   CLI::App& snapshot =
       *app.add_subcommand("snapshot", "Inspect, restore and export snapshot files");
@@ -70,13 +95,16 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
       "status", "Print the hash, revision, key count and size of a snapshot file");
   status.add_option("FILE", flags.paths, "Snapshot file, database file or data directory")
       ->option_text(" ");
+  AddSettingsFlagsFor(status, "FILE");
+  status.get_option("FILE")->required(false);
   status.callback([&] {
     run = WithOneFile(flags, "status",
                       [&](const std::string& path) { return SnapshotStatus(path, flags.form); });
+    run = WithSettings(status, run);
   });
 
   CLI::App& restore =
-      *snapshot.add_subcommand("restore", "Restore a snapshot file to a new data directory");
+      *snapshot.add_subcommand("restore", "Restore a snapshot file with etcdutl's defaults");
   RestoreFlags& to = flags.restore;
   restore.add_option("FILE", flags.paths, "Snapshot file from etcd or etcdd")->option_text(" ");
   AddSettingsFlags(restore);
@@ -105,8 +133,15 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
   out.add_option("FILE", flags.export_path, "Snapshot file to write")->required();
   out.add_option("--target-version", flags.target_version,
                  "Write the file for this version of etcd, such as 3.5");
+  out.add_flag("--yes", flags.yes, kYesHelp);
+  AddSettingsFlagsFor(out, "SOURCE");
+  RequireUnlessSettings(out, "FILE");
+  out.get_option("FILE")->description("Snapshot file to write");
   out.callback([&] {
-    run = [&] { return SnapshotExport(flags.path, flags.export_path, flags.target_version); };
+    run = [&] {
+      ETCDD_RETURN_IF_ERROR(PrepareExport(out, flags));
+      return SnapshotExport(flags.path, flags.export_path, flags.target_version);
+    };
   });
 }
 
@@ -116,19 +151,23 @@ void AddImportFlags(CLI::App& command, ImportFlags& flags) {
                      "WAL directory of that etcd, if it is separate");
   command.add_option("--to", flags.to, "Data directory to create");
   command.add_option("--to-wal-dir", flags.to_wal_dir, "Separate WAL directory to create");
+  AddSettingsFlagsFor(command, "--data-dir");
 }
 
 void AddOtherCommands(CLI::App& app, Flags& flags, Command& run) {
   CLI::App& hash = *app.add_subcommand("hashkv", "Print the hash of the keys and values");
   hash.add_option("FILE", flags.path, "Snapshot file, database file or data directory")->required();
   hash.add_option("--rev", flags.revision, "Hash up to this revision; 0 means the latest");
-  hash.callback([&] { run = [&] { return HashKv(flags.path, flags.revision, flags.form); }; });
+  AddSettingsFlagsFor(hash, "FILE");
+  hash.callback([&] {
+    run = WithSettings(hash, [&] { return HashKv(flags.path, flags.revision, flags.form); });
+  });
 
   CLI::App& importing =
       *app.add_subcommand("import", "Convert an etcd data directory into a new one for etcdd");
   AddImportFlags(importing, flags.import);
   importing.get_option("--to")->required();
-  importing.callback([&] { run = [&] { return Import(flags.import); }; });
+  importing.callback([&] { run = WithSettings(importing, [&] { return Import(flags.import); }); });
 
   // etcdutl's command, and with --to a former name of `import`.
   CLI::App& migrate =
@@ -138,6 +177,7 @@ void AddOtherCommands(CLI::App& app, Flags& flags, Command& run) {
   migrate.add_flag("--force", flags.is_ignored, "No effect");
   migrate.callback([&] {
     run = [&] {
+      ETCDD_RETURN_IF_ERROR(ApplySettings(migrate));
       if (!flags.import.to.empty()) return Import(flags.import);
       return Migrate(flags.import.from, flags.target_version);
     };
@@ -147,12 +187,15 @@ void AddOtherCommands(CLI::App& app, Flags& flags, Command& run) {
   CLI::App& dump = *wal.add_subcommand("dump", "Print the records of the WAL");
   dump.add_option("DATA-DIR", flags.data_dir, "Data directory of etcd or etcdd")->required();
   dump.add_option("--wal-dir", flags.wal_dir, "WAL directory, if it is separate");
-  dump.callback([&] { run = [&] { return DumpWal(flags.data_dir, flags.wal_dir); }; });
+  AddSettingsFlagsFor(dump, "DATA-DIR");
+  dump.callback(
+      [&] { run = WithSettings(dump, [&] { return DumpWal(flags.data_dir, flags.wal_dir); }); });
 
   CLI::App& defrag =
       *app.add_subcommand("defrag", "No effect: a running member frees disk space by itself");
   defrag.add_option("--data-dir", flags.data_dir, "Data directory");
-  defrag.callback([&] { run = [&] { return Defrag(flags.data_dir); }; });
+  AddSettingsFlags(defrag);
+  defrag.callback([&] { run = WithSettings(defrag, [&] { return Defrag(flags.data_dir); }); });
 
   app.add_subcommand("version", "Print the version")->callback([&] {
     run = [&] {
@@ -182,6 +225,7 @@ int Main(int argc, char** argv) {
   const std::string name = CalledAs(argv[0]);
   CLI::App app("Back up, restore, inspect and manage etcdd. Replaces etcdutl.", name);
   app.fallthrough();
+  app.require_subcommand(0, 1);  // so an argument may have the name of a command
   app.option_defaults()->take_last();
   app.add_option("-w,--write-out", flags.form, "Output format: simple, json, fields or table")
       ->capture_default_str();
@@ -189,6 +233,7 @@ int Main(int argc, char** argv) {
   AddInitCommands(app, run);
   AddSnapshotCommands(app, flags, run);
   AddArchiveCommands(app, flags.form, run);
+  AddRestoreCommand(app, flags.form, run);
   AddUndo(app, run);
   AddOtherCommands(app, flags, run);
   AddRescueCommands(app, flags.form, run);
@@ -203,6 +248,7 @@ int Main(int argc, char** argv) {
   AddConsoleCommand(app, run);
   AddAuditCommand(app, flags.form, run);
   AddCompletionCommands(app, run);
+  ArrangeHelp(app);
   std::vector<std::string> words(argv + 1, argv + argc);
   if (name == "bbolt") {
     words.insert(words.begin(), name);

@@ -23,6 +23,7 @@ inline void AddMemberFlags(CLI::App& command, RestoreFlags& to) {
       ->capture_default_str();
   command.add_flag("--set-aside-old-data", to.set_aside_old_data,
                    "Restore over a stopped member, and keep its old data in member.replaced.N");
+  command.add_flag("--yes", to.consent.yes, kYesHelp);
 }
 
 }  // namespace etcdd::utl

@@ -18,8 +18,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcddutl/environment_file.h"
+#include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/disk/files.h"
 #include "server/base/file_system.h"
@@ -30,25 +32,44 @@ namespace {
 
 // The type of an argument that the settings' data directory can stand for.
 constexpr char kDataDirType[] = "PATH";
+// In an etcdctl.env from `init`, a shell sets this to the folder of that file.
+constexpr char kClientFolderVariable[] = "etcdctl_folder";
 
 std::string DataDirArgument(const CLI::App& command) {
   for (const CLI::Option* option : command.get_options()) {
     if (option->get_type_name() == kDataDirType) return option->get_name();
   }
-  return "";
+  return "--data-dir";
 }
 
 absl::Status Mistake(const std::string& path, absl::string_view text) {
   return absl::FailedPreconditionError(ForTerminal(absl::StrCat(path, ": ", text)));
 }
 
-// The variables that etcdd.service gives the member, as NAME=value.
-absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path) {
+absl::StatusOr<std::string> ReadEnvFile(const std::string& path) {
   // ReadFile would take a pipe for an empty file.
   if (std::error_code error; !std::filesystem::is_regular_file(path, error)) {
     return Mistake(path, error ? error.message() : "--env-file must name a regular file");
   }
-  ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(*base::NewPosixFileSystem(), path));
+  return base::ReadFile(*base::NewPosixFileSystem(), path);
+}
+
+// A member's folder from `init` holds the files that its settings name in /etc/etcdd. So it also
+// works on a machine where it is not installed.
+void FindFilesBeside(const std::filesystem::path& path,
+                     std::map<std::string, std::string>& variables) {
+  if (path.filename() != init::kMemberSettings) return;
+  for (auto& [name, value] : variables) {
+    const std::filesystem::path installed(value);
+    if (installed.parent_path() != "/etc/etcdd" || access(value.c_str(), R_OK) == 0) continue;
+    const std::filesystem::path beside = path.parent_path() / installed.filename();
+    if (access(beside.c_str(), R_OK) == 0) value = beside.string();
+  }
+}
+
+// The variables that etcdd.service gives the member, as NAME=value.
+absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path) {
+  ETCDD_ASSIGN_OR_RETURN(const std::string text, ReadEnvFile(path));
   auto variables = ParseEnvironmentFile(text);
   if (!variables.ok()) return Mistake(path, variables.status().message());
   const auto has = [&](const char* prefix) {
@@ -58,6 +79,10 @@ absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path
   if (!has("ETCD_") && !has("AWS_") && absl::StrContains(text, "data-dir:")) {
     return Mistake(path, "it sets no variable of etcdd. Give YAML with --config-file");
   }
+  if (has(kClientFolderVariable)) {
+    return Mistake(path, "these are a client's settings. Give a member's, such as its etcdd.env");
+  }
+  FindFilesBeside(path, *variables);
   // The caller's keys would win over the member's other sources of credentials.
   if (has("AWS_SHARED_CREDENTIALS_FILE") || has("AWS_PROFILE") || has("AWS_WEB_IDENTITY_")) {
     unsetenv("AWS_ACCESS_KEY_ID");
@@ -136,7 +161,38 @@ void AddSettingsFlags(CLI::App& command) {
 
 void AddSettingsFlagsFor(CLI::App& command, const std::string& name) {
   AddSettingsFlags(command);
-  command.get_option(name)->required(false)->type_name(kDataDirType);
+  command.get_option(name)->type_name(kDataDirType);
+  RequireUnlessSettings(command, name);
+}
+
+void RequireUnlessSettings(CLI::App& command, const std::string& name) {
+  CLI::Option* const option = command.get_option(name)->required();
+  option->description(option->get_description() + ". Optional with --env-file");
+  for (const char* flag : {"--env-file", "--config-file"}) {
+    command.get_option(flag)->each([option](const std::string&) { option->required(false); });
+  }
+}
+
+absl::StatusOr<server::Config> ReadSettings(const CLI::App& command) {
+  return ReadConfig(command["--env-file"]->as<std::string>(),
+                    command["--config-file"]->as<std::string>());
+}
+
+absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI::App& command) {
+  std::map<std::string, std::string> found;
+  if (command.count("--env-file") == 0) return found;
+  const auto path = command["--env-file"]->as<std::string>();
+  ETCDD_ASSIGN_OR_RETURN(const std::string text, ReadEnvFile(path));
+  const auto variables = ParseEnvironmentFile(text);
+  if (!variables.ok()) return Mistake(path, variables.status().message());
+  std::error_code error;
+  const std::string folder = std::filesystem::canonical(path, error).parent_path().string();
+  for (const auto& [name, value] : *variables) {
+    if (name.starts_with("ETCD_")) return std::map<std::string, std::string>();
+    if (!name.starts_with("ETCDCTL_")) continue;
+    found[name] = absl::StrReplaceAll(value, {{absl::StrCat("$", kClientFolderVariable), folder}});
+  }
+  return found;
 }
 
 bool HasSettings(const CLI::App& command) {
@@ -149,15 +205,9 @@ bool TakesListFromSettings(const CLI::App& command) {
 }
 
 absl::Status ApplySettings(CLI::App& command) {
-  const std::string argument = DataDirArgument(command);
-  if (!HasSettings(command)) {
-    if (argument.empty() || command.count(argument) > 0) return absl::OkStatus();
-    return absl::FailedPreconditionError(argument + " is required, or --env-file or --config-file");
-  }
-  const std::string data_dir = argument.empty() ? "--data-dir" : argument;
-  ETCDD_ASSIGN_OR_RETURN(const server::Config config,
-                         ReadConfig(command["--env-file"]->as<std::string>(),
-                                    command["--config-file"]->as<std::string>()));
+  if (!HasSettings(command)) return absl::OkStatus();
+  ETCDD_ASSIGN_OR_RETURN(const server::Config config, ReadSettings(command));
+  const std::string data_dir = DataDirArgument(command);
   const auto given = [&](const std::string& flag) {
     const CLI::Option* const option = command.get_option_no_throw(flag);
     return option != nullptr && option->count() > 0;
@@ -172,6 +222,8 @@ absl::Status ApplySettings(CLI::App& command) {
                                 base::WithoutLastSlashes(config.data_dir);
   const std::vector<std::array<std::string, 3>> rows = {
       {"URL", config.backup.url},
+      {"BACKUP", config.backup.url},
+      {"--from", config.backup.url},
       {"--key-file", config.backup.key_file},
       {"--name", config.name},
       {data_dir, config.data_dir, if_relative(config.data_dir)},

@@ -3,6 +3,7 @@
 // --env-file and --config-file: a member's own settings, as the defaults of a command's flags.
 
 #include <CLI/CLI.hpp>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,16 @@ absl::Status ApplySettings(CLI::App& command);
 // For a command whose argument `name`, such as DATA-DIR, is a member's data directory. It adds the
 // two flags, which can then stand for that argument. Call ApplySettings when the command runs.
 void AddSettingsFlagsFor(CLI::App& command, const std::string& name);
+
+// Lets the two flags stand for the required argument `name`. The command must then fill it.
+void RequireUnlessSettings(CLI::App& command, const std::string& name);
+
+// The settings that the two flags name, without secrets. Requires HasSettings. Changes the
+// environment as ApplySettings does.
+absl::StatusOr<server::Config> ReadSettings(const CLI::App& command);
+
+// The ETCDCTL_* variables of --env-file, such as an etcdctl.env from `init`. None for a member's.
+absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI::App& command);
 
 // All settings of a member, with its secrets. Without --env-file, this process's ETCD_* variables
 // count. `flags` are more flags of etcdd. Changes the environment as ApplySettings does.

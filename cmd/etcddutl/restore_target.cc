@@ -4,9 +4,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <cstdio>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/confirm.h"
+#include "cmd/etcddutl/scratch_dir.h"
+#include "cmd/etcddutl/source.h"
+#include "cmd/etcddutl/terminal.h"
+#include "server/backup/check_dir.h"
 #include "server/backup/data_dir_draft.h"
 #include "server/base/disk/directories.h"
 #include "server/base/status_macros.h"
@@ -56,22 +62,63 @@ absl::Status GiveToService(base::FileSystem& fs, const server::DataDir& dir) {
   return absl::OkStatus();
 }
 
+// Whether the restore replaces a member. An error: something is in its way.
+absl::StatusOr<bool> ReplacesMember(base::FileSystem& fs, const server::DataDir& target,
+                                    const RestoreFlags& flags) {
+  const bool has_member = fs.Exists(target.MemberDir()) || wal::Wal::Exists(fs, target.WalDir());
+  if (has_member && flags.set_aside_old_data) return true;
+  const absl::Status free = backup::CheckFree(fs, "data-dir", target);
+  if (free.ok()) return false;
+  if (!has_member) return free;
+  return absl::FailedPreconditionError(
+      absl::StrCat(free.message(), ". --set-aside-old-data moves a stopped member's files"));
+}
+
 }  // namespace
+
+std::string RaiseStep(int64_t raise_to) {
+  if (raise_to == 0) return "Keep the revision, so clients that watch or cache may keep stale data";
+  return absl::StrCat("Bump the revision to ", raise_to, ", and drop the history before it");
+}
+
+absl::Status ApproveRestore(const std::string& state, const std::string& revision_step,
+                            const RestoreFlags& flags) {
+  base::FileSystem& fs = *ThisMachine().fs;
+  const server::DataDir target(flags.DataDirOrDefault(), flags.wal_dir);
+  ETCDD_ASSIGN_OR_RETURN(const bool replaces, ReplacesMember(fs, target, flags));
+  std::vector<std::string> steps = {
+      absl::StrCat("Restore ", state, " to ", target.root()),
+      absl::StrCat("Make ", flags.name, " a member of a new cluster, which lacks all later writes"),
+      revision_step};
+  if (replaces) steps.emplace_back("Move the old data to member.replaced.N");
+  if (flags.IsDryRun()) {
+    std::fputs(PlanText(steps).c_str(), stderr);
+    return absl::OkStatus();
+  }
+  if (!replaces) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(CheckIsStopped(target));
+  return Confirm(steps, flags.consent);
+}
+
+absl::Status CheckIsStopped(const server::DataDir& dir) {
+  const auto lock = backup::LockUnused(*ThisMachine().fs, dir);
+  if (!absl::IsFailedPrecondition(lock.status())) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("another process uses ", dir.root(), " or its WAL: stop the member first"));
+}
 
 absl::StatusOr<std::string> RestoreInto(
     const RestoreFlags& flags,
     absl::FunctionRef<absl::Status(base::FileSystem&, const server::DataDir&)> make) {
+  if (flags.IsDryRun()) {
+    ETCDD_ASSIGN_OR_RETURN(const auto scratch, ScratchDir::Make(flags.scratch_parent));
+    ETCDD_RETURN_IF_ERROR(make(*ThisMachine().fs, server::DataDir(scratch->PathOf("data"))));
+    return std::string();
+  }
   const server::DataDir target(flags.DataDirOrDefault(), flags.wal_dir);
   const auto fs = base::NewPosixFileSystem(server::HoldDataDir(target));
   const bool existed = fs->Exists(target.root());
-  const bool has_member = fs->Exists(target.MemberDir()) || wal::Wal::Exists(*fs, target.WalDir());
-  const bool replaces = has_member && flags.set_aside_old_data;
-  if (const absl::Status free = backup::CheckFree(*fs, "data-dir", target);
-      !free.ok() && !replaces) {
-    if (!has_member) return free;
-    return absl::FailedPreconditionError(
-        absl::StrCat(free.message(), ". --set-aside-old-data moves a stopped member's files"));
-  }
+  ETCDD_ASSIGN_OR_RETURN(const bool replaces, ReplacesMember(*fs, target, flags));
   if (flags.is_for_service && geteuid() == 0) ETCDD_RETURN_IF_ERROR(GiveToService(*fs, target));
   const auto make_in = [&](const server::DataDir& dir) { return make(*fs, dir); };
   absl::StatusOr<std::string> aside = std::string();
@@ -83,6 +130,43 @@ absl::StatusOr<std::string> RestoreInto(
   if (aside.ok()) server::WarnIfOwnedByRoot(target);
   if (!aside.ok() && !existed) rmdir(target.root().c_str());
   return aside;
+}
+
+absl::StatusOr<std::string> RestoreFileInto(const RestoreFlags& flags,
+                                            const backup::RestoreOptions& options,
+                                            const backup::Progress& progress) {
+  return RestoreInto(flags, [&](base::FileSystem& fs, const server::DataDir& dir) {
+    backup::Offline offline = ThisMachine();
+    offline.fs = &fs;
+    offline.progress = progress;
+    return backup::Restore(offline, options, dir);
+  });
+}
+
+std::string RestoreResult::FlagsForOthers() const {
+  return absl::StrCat(state_flags,
+                      raise_to == 0 ? "--keep-revision" : absl::StrCat("--raise-to ", raise_to),
+                      members.flag.empty() ? "" : " ", members.flag);
+}
+
+std::string RestoreResult::Text(const RestoreFlags& flags) const {
+  std::string text =
+      absl::StrCat(flags.IsDryRun() ? "would restore " : "restored ", ForTerminal(state), " to ",
+                   ForTerminal(file.empty() ? flags.DataDirOrDefault() : file), "\n", checks);
+  if (flags.IsDryRun()) {
+    return absl::StrCat(text, "the members would be ", ForTerminal(members.list),
+                        "\nnothing was changed\n");
+  }
+  if (raise_to != 0) {
+    absl::StrAppend(&text, "the revision is raised to ", raise_to, " and marked compacted\n");
+  }
+  if (!file.empty()) return text;
+  if (!aside.empty()) absl::StrAppend(&text, "the old data is in ", ForTerminal(aside), "\n");
+  if (flags.is_for_service) {
+    absl::StrAppend(&text, "the members are ", ForTerminal(members.list), "\n");
+  }
+  return absl::StrCat(text, "restore the other members with: ", ForTerminal(FlagsForOthers()),
+                      "\n");
 }
 
 }  // namespace etcdd::utl

@@ -6,7 +6,9 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/member_settings.h"
+#include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/status_macros.h"
@@ -18,7 +20,7 @@
 namespace etcdd::utl {
 namespace {
 
-absl::Status SetAsideFiles(const server::DataDir& dir) {
+absl::Status SetAsideFiles(const server::DataDir& dir, const Consent& consent) {
   if (dir.root().empty()) {
     return absl::InvalidArgumentError("give --data-dir, --env-file or --config-file");
   }
@@ -36,6 +38,10 @@ absl::Status SetAsideFiles(const server::DataDir& dir) {
     return absl::FailedPreconditionError(ForTerminal(absl::StrCat(
         "this member's WAL is in ", owner->place.wal_dir, ". Give that as --wal-dir")));
   }
+  ETCDD_RETURN_IF_ERROR(CheckIsStopped(dir));
+  ETCDD_RETURN_IF_ERROR(Confirm({"Move the data in " + dir.root() + " to member.replaced.N",
+                                 "Leave the member without data at its next start"},
+                                consent));
   ETCDD_ASSIGN_OR_RETURN(const std::string aside, server::SetAsideMember(*fs, dir));
   const std::string result =
       aside.empty() ? dir.root() + " is empty already" : "the old data is in " + aside;
@@ -46,20 +52,22 @@ absl::Status SetAsideFiles(const server::DataDir& dir) {
 }  // namespace
 
 void AddSetAsideCommand(CLI::App& app, std::function<absl::Status()>& run) {
-  struct Paths {
+  struct SetAsideFlags {
     std::string data_dir;
     std::string wal_dir;
+    Consent consent;
   };
   CLI::App& command = *app.add_subcommand(
       "set-aside", "Move a stopped member's files out of the way, so that it starts without data");
-  const auto paths = std::make_shared<Paths>();
+  const auto flags = std::make_shared<SetAsideFlags>();
   AddSettingsFlags(command);
-  command.add_option("--data-dir", paths->data_dir, "Data directory");
-  command.add_option("--wal-dir", paths->wal_dir, "WAL directory, if the member has its own");
-  command.callback([&run, &command, paths] {
-    run = [&command, paths]() -> absl::Status {
+  command.add_option("--data-dir", flags->data_dir, "Data directory");
+  command.add_option("--wal-dir", flags->wal_dir, "WAL directory, if the member has its own");
+  command.add_flag("--yes", flags->consent.yes, kYesHelp);
+  command.callback([&run, &command, flags] {
+    run = [&command, flags]() -> absl::Status {
       ETCDD_RETURN_IF_ERROR(ApplySettings(command));
-      return SetAsideFiles(server::DataDir(paths->data_dir, paths->wal_dir));
+      return SetAsideFiles(server::DataDir(flags->data_dir, flags->wal_dir), flags->consent);
     };
   });
 }

@@ -15,6 +15,8 @@ namespace etcdd::utl {
 void AddAuditCommand(CLI::App& app, const std::string& form, std::function<absl::Status()>& run);
 // `check` and `salvage`: what of a data directory is whole, and saving that.
 void AddRescueCommands(CLI::App& app, const std::string& form, std::function<absl::Status()>& run);
+// `restore`: from an archive or a snapshot file, with safe defaults.
+void AddRestoreCommand(CLI::App& app, const std::string& form, std::function<absl::Status()>& run);
 // `console`: the console on a loopback port, for clusters that a browser cannot reach.
 void AddConsoleCommand(CLI::App& app, std::function<absl::Status()>& run);
 // `migrate-cluster`: looks at a running cluster that changes from etcd to etcdd, and says what to

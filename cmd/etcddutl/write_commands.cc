@@ -45,12 +45,12 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
   const server::DataDir target(data_dir, flags.wal_dir);
   ETCDD_LOG(kInfo, "restoring snapshot",
             {{"path", flags.path}, {"wal-dir", target.WalDir()}, {"data-dir", data_dir}});
-  backup::Offline offline = Telling("restoring snapshot");
-  const auto make = [&](base::FileSystem& fs, const server::DataDir& dir) {
-    offline.fs = &fs;
-    return backup::Restore(offline, options, dir);
-  };
-  ETCDD_ASSIGN_OR_RETURN(const std::string aside, RestoreInto(flags, make));
+  ETCDD_RETURN_IF_ERROR(ApproveRestore(
+      flags.path,
+      flags.mark_compacted ? "Bump the revision, and drop the history before it" : RaiseStep(0),
+      flags));
+  ETCDD_ASSIGN_OR_RETURN(const std::string aside,
+                         RestoreFileInto(flags, options, Telling("restoring snapshot").progress));
   for (const std::string& warning : members.warnings) {
     std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
   }

@@ -8,8 +8,8 @@ set -eu
 template=$1 version=$2
 shift 2
 
-# commands_of: the names below `Subcommands:`.
-commands_of() { sed '1,/^Subcommands:/d; s/^  \([a-z-]*\).*/\1/'; }
+# commands_of: the names in the lists `Subcommands:` and `Commands to ...:`.
+commands_of() { sed -nE '/^(Subcommands|Commands to .*):$/,/^$/ s/^  ([a-z-]+).*/\1/p'; }
 
 # help_of PROGRAM COMMAND...
 help_of() (
@@ -45,7 +45,7 @@ help_of "$@" | awk -v version="$version" -v template="$template" '
     }
   }
   /^@COMMAND@$/ { commands++; section = ""; about = ""; next }
-  /^ *$/ { next }
+  /^ *$/ { if (section ~ /^Commands to /) print ".PP"; next }
   /^Usage: / {
     # What the program is and how it is called stands in the template.
     if (commands > 1) print ".SS " plain(substr($0, 8)) "\n" plain(about)
@@ -53,7 +53,13 @@ help_of "$@" | awk -v version="$version" -v template="$template" '
   }
   /^[^ ].*:$/ {
     section = substr($0, 1, length($0) - 1)
+    if (commands > 1 && section ~ /^Examples?$/) print ".PP\n" $0
     if (commands == 1 && section !~ /^(Subcommands|Usage|Flags)$/) print ".SS " plain(section)
+    next
+  }
+  commands > 1 && section ~ /^Examples?$/ || section ~ /^Commands to / && /^   / {
+    sub(/^ +/, "")
+    print ".br\n" plain($0)
     next
   }
   section == "" { about = $0; next }

@@ -299,6 +299,16 @@ class UpgradeTest(ChartTest):
                             live=[*restored.objects, claim(4)])
         render({"replicaCount": 5}, live=[*restored.objects, password, claim(4, "new")])
 
+    def test_a_restore_to_a_time(self):
+        time = "2026-12-26T10:15:00.25+01:00"
+        values = {"backup": {"url": "s3://b", "restoreIfEmpty": True, "restoreTime": time}}
+        for name in "", "a1":
+            data = render(values, setting("backup.restoreTimeline", name)).one("ConfigMap")["data"]
+            self.assertEqual(data["ETCD_BACKUP_RESTORE_TIMELINE"], f"{name}@{time}")
+        self.assert_refused("backup.restoreTime", values, setting("backup.restoreIfEmpty", False))
+        for bad in "-10m", "2026-12-26T10:15:00", "2026-26-12T10:15:00Z":
+            self.assert_refused("backup.restoreTime", values, setting("backup.restoreTime", bad))
+
     def test_what_the_cluster_would_not_survive(self):
         for name, value in (("auth.rbac.rootPassword", "another"), ("containerPorts.peer", 2390),
                             ("clusterDomain", "example.com")):

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/etcddutl/archive/commands.h"
+#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/archive/expiry.h"
@@ -29,10 +30,11 @@ absl::Status AcceptLoss(const BackupFlags& flags, const std::string& form) {
   ETCDD_RETURN_IF_ERROR(archive::OpenFile(store, plan.chain->base, 0).status());
 
   std::vector<std::string> accepted;
+  const archive::Chain* after_gap = nullptr;
+  std::vector<std::string> records;
   for (const archive::Chain& chain : plan.timeline->chains) {
     if (plan.gap.empty() || chain.base.end != plan.window.first) continue;
-    if (!flags.dry_run)
-      ETCDD_RETURN_IF_ERROR(archive::WriteRetentionMark(store, *plan.timeline, chain));
+    after_gap = &chain;
     accepted.push_back(plan.gap);
     break;
   }
@@ -46,8 +48,7 @@ absl::Status AcceptLoss(const BackupFlags& flags, const std::string& form) {
                    record.parent->Name().c_str());
       continue;
     }
-    const std::string name = record.Name();
-    if (!flags.dry_run) ETCDD_RETURN_IF_ERROR(store.Put(name, archive::EncodeHeader(name, {})));
+    records.push_back(record.Name());
     accepted.push_back(absl::StrCat("the writes of timeline ", record.parent->Name(),
                                     " after revision ", record.branch_revision, " expire with it"));
   }
@@ -57,6 +58,18 @@ absl::Status AcceptLoss(const BackupFlags& flags, const std::string& form) {
     return absl::FailedPreconditionError(
         absl::StrCat("a later timeline has replaced ", plan.timeline->id.Name(),
                      ". Give the timeline of the cluster that goes on as --keep-timeline"));
+  }
+
+  if (!flags.dry_run && !accepted.empty()) {
+    std::vector<std::string> steps = accepted;
+    for (std::string& step : steps) step.insert(0, "Accept this loss: ");
+    ETCDD_RETURN_IF_ERROR(Confirm(steps, {.yes = flags.yes}));
+    if (after_gap != nullptr) {
+      ETCDD_RETURN_IF_ERROR(archive::WriteRetentionMark(store, *plan.timeline, *after_gap));
+    }
+    for (const std::string& name : records) {
+      ETCDD_RETURN_IF_ERROR(store.Put(name, archive::EncodeHeader(name, {})));
+    }
   }
 
   std::string text = accepted.empty() ? "nothing is lost\n" : "";

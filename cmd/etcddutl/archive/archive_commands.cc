@@ -4,13 +4,13 @@
 #include <memory>
 
 #include "cmd/etcddutl/archive/commands.h"
+#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/member_flags.h"
 #include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/number_flags.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::utl {
-namespace {
 
 void AddArchiveRestoreFlags(CLI::App& command, BackupFlags& flags) {
   AddRecoveryTargetFlags(command, flags.target);
@@ -49,8 +49,6 @@ void AddArchiveRestoreFlags(CLI::App& command, BackupFlags& flags) {
       ->needs("--to-file");
 }
 
-}  // namespace
-
 void AddArchiveFlags(CLI::App& command, ArchiveFlags& flags) {
   command.add_option("--key-file", flags.key_file, "Key file of an encrypted archive");
   command.add_option("--timeline", flags.timeline,
@@ -73,7 +71,7 @@ void AddRecoveryTargetFlags(CLI::App& command, RecoveryTargetFlags& flags) {
 void AddArchiveCommands(CLI::App& app, const std::string& form,
                         std::function<absl::Status()>& run) {
   CLI::App& backup =
-      *app.add_subcommand("backup", "Point-in-time recovery from the archive at --backup-url");
+      *app.add_subcommand("backup", "List, verify and prune the archive at --backup-url");
   const auto flags = std::make_shared<BackupFlags>();
   const auto add = [&](const char* name, const char* help,
                        absl::Status (*work)(const BackupFlags&, const std::string&)) -> CLI::App& {
@@ -103,7 +101,8 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
   CLI::App& prune = add("prune", "Delete expired backups", BackupPrune);
   prune.add_flag("--dry-run", flags->dry_run, "Print what would be deleted");
   prune.add_flag("--yes", flags->yes,
-                 "Confirm deleting the whole --timeline. Prefer `backup delete-timeline`");
+                 "Do not ask for confirmation. --timeline without --retention deletes that whole "
+                 "timeline; prefer `backup delete-timeline`");
   prune
       .add_option_function<std::string>(
           "--retention", [flags](const std::string& text) { flags->retention = ParseAge(text); },
@@ -129,6 +128,7 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
                     "The timeline of the cluster that goes on. Members delete the writes that it "
                     "lacks once those have expired");
   accept.add_flag("--dry-run", flags->dry_run, "Print what would be given up");
+  accept.add_flag("--yes", flags->yes, kYesHelp);
 
   CLI::App& erase =
       add("delete-timeline", "Delete all backups of one timeline", BackupDeleteTimeline);
@@ -137,7 +137,7 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
       ->required()
       ->check([](const std::string& text) { return text.empty() ? "the name is empty" : ""; });
   erase.add_flag("--dry-run", flags->dry_run, "Print what would be deleted");
-  erase.add_flag("--yes", flags->yes, "Do not ask for confirmation");
+  erase.add_flag("--yes", flags->yes, kYesHelp);
   erase.add_flag("--force", flags->force,
                  "Delete it even if it may be in use, or holds writes that no other timeline has");
 

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/archive/open_archive.h"
 
 namespace etcdd::utl {
@@ -21,5 +22,7 @@ void AddLostWritesCommand(CLI::App& backup, std::function<absl::Status()>& run);
 void AddArchiveFlags(CLI::App& command, ArchiveFlags& flags);
 // --revision and --time, which exclude each other.
 void AddRecoveryTargetFlags(CLI::App& command, RecoveryTargetFlags& flags);
+// The recovery target, the member, and the other flags of `backup restore`.
+void AddArchiveRestoreFlags(CLI::App& command, BackupFlags& flags);
 
 }  // namespace etcdd::utl

@@ -1,7 +1,5 @@
 // etcddutl backup prune and delete-timeline: they delete what no member deletes by itself.
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <cstdio>
 #include <string>
@@ -10,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/archive/deletion_hazards.h"
+#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
@@ -99,13 +98,7 @@ absl::StatusOr<std::vector<Deletion>> PlanWhole(const BackupFlags& flags,
     std::fprintf(stderr, "Warning: you may still need timeline %s:%s\n", name.c_str(),
                  hazards.c_str());
   }
-  const auto is_confirmed = [&] {
-    return isatty(STDIN_FILENO) != 0 &&
-           AskForYes(absl::StrCat("This deletes all backups of timeline ", name, " (",
-                                  KeysText(*opened.store, named), ")"),
-                     stderr);
-  };
-  if (!flags.dry_run && !flags.yes && !is_confirmed()) {
+  if (!flags.dry_run && !flags.yes && !WillAsk({.scripts_need_yes = true})) {
     return absl::FailedPreconditionError(absl::StrCat(
         "this deletes a whole timeline. Make sure that its cluster is stopped, and that you need "
         "none of its keys; then add --yes:",
@@ -114,15 +107,24 @@ absl::StatusOr<std::vector<Deletion>> PlanWhole(const BackupFlags& flags,
   return std::vector<Deletion>{WholeTimeline(named)};
 }
 
-std::string DeletionText(const Deletion& deletion, bool is_dry_run) {
-  return absl::StrCat(
-      is_dry_run ? "would delete " : "deleted ", GroupedNumber(deletion.names.size()), " files, ",
-      ShortSize(deletion.bytes), ": ", deletion.kept == nullptr ? "all of" : "old files of",
-      " timeline ", deletion.timeline->id.Name(),
-      deletion.kept == nullptr
-          ? ""
-          : "; it stays restorable from " + replay::PositionText(deletion.kept->base.end),
-      "\n");
+std::string DeletionText(const Deletion& deletion) {
+  return absl::StrCat(GroupedNumber(deletion.names.size()), " files, ", ShortSize(deletion.bytes),
+                      ": ", deletion.kept == nullptr ? "all of" : "old files of", " timeline ",
+                      deletion.timeline->id.Name(),
+                      deletion.kept == nullptr ? ""
+                                               : "; it stays restorable from " +
+                                                     replay::PositionText(deletion.kept->base.end));
+}
+
+absl::Status ConfirmDeletions(const std::vector<Deletion>& plan, objects::ObjectStore& store,
+                              const Consent& consent) {
+  if (plan.empty() || !WillAsk(consent)) return absl::OkStatus();
+  std::vector<std::string> steps;
+  for (const Deletion& one : plan) {
+    steps.push_back("Delete " + DeletionText(one));
+    if (one.kept == nullptr) steps.back() += " (" + KeysText(store, *one.timeline) + ")";
+  }
+  return Confirm(steps, consent);
 }
 
 std::string DeletionJson(const Deletion& deletion) {
@@ -149,6 +151,9 @@ absl::Status DeleteFiles(const BackupFlags& flags, const std::string& form,
                          OpenArchive(flags.archive, archive::kAllNames));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
   ETCDD_ASSIGN_OR_RETURN(const std::vector<Deletion> plan, make_plan(flags, opened));
+  ETCDD_RETURN_IF_ERROR(ConfirmDeletions(
+      plan, *opened.store,
+      {.yes = flags.yes || flags.dry_run, .scripts_need_yes = make_plan == PlanWhole}));
   for (const Deletion& deletion : plan) {
     for (const std::string& name : deletion.names) {
       if (!flags.dry_run) ETCDD_RETURN_IF_ERROR(opened.store->Delete(name));
@@ -161,7 +166,9 @@ absl::Status DeleteFiles(const BackupFlags& flags, const std::string& form,
                   {base::LogField(marked)});
       }
     }
-    if (!is_json) std::fputs(DeletionText(deletion, flags.dry_run).c_str(), stdout);
+    if (is_json) continue;
+    std::printf("%s %s\n", flags.dry_run ? "would delete" : "deleted",
+                DeletionText(deletion).c_str());
   }
   const std::string text =
       is_json

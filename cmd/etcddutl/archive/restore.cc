@@ -26,6 +26,7 @@ namespace {
 
 struct RestoreRequest : replay::RestorePoint {
   const BackupFlags* flags = nullptr;
+  backup::RestoreOptions options;
   ChosenMembers members;  // MakeDataDir fills it
 };
 
@@ -33,14 +34,6 @@ absl::StatusOr<int64_t> RaisedRevision(const BackupFlags& flags, const archive::
   if (flags.keep_revision) return 0;
   if (flags.raise_to.has_value()) return *flags.raise_to;
   return replay::RaisedRevision(catalog);
-}
-
-// With these, every restore has the same result.
-std::string PinningFlags(const RestoreRequest& request, const archive::Position& end) {
-  return absl::StrCat(
-      "--timeline ", request.timeline->id.Name(), " --log-index ", end.index,
-      request.raise_to == 0 ? " --keep-revision" : absl::StrCat(" --raise-to ", request.raise_to),
-      request.members.flag.empty() ? "" : " ", request.members.flag);
 }
 
 absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
@@ -53,18 +46,28 @@ absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
       ForTerminal(member.name + "=" + member.peer_urls)));
 }
 
+// Checks the member's flags, and asks if the restore replaces data.
+absl::Status PrepareDataDir(RestoreRequest& request, const replay::RecoveryPlan& plan) {
+  const RestoreFlags& member = request.flags->member;
+  ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(member));
+  ETCDD_ASSIGN_OR_RETURN(request.options, OptionsOf(member, &request.members));
+  const bool is_newest = plan.target.kind == replay::RecoveryTarget::Kind::kNewest;
+  return ApproveRestore(
+      absl::StrCat(is_newest ? "the latest state" : "the state at " + plan.target.ToString(),
+                   " of timeline ", plan.timeline->id.Name(), ", which ends at ",
+                   replay::PositionText(plan.window.last), ","),
+      RaiseStep(request.raise_to), member);
+}
+
 // `aside` gets the path of the old data, if there was any.
 absl::StatusOr<replay::Rebuilt> MakeDataDir(RestoreRequest& request,
                                             const replay::ReplayOptions& place,
                                             std::string* aside) {
-  ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(request.flags->member));
-  ETCDD_ASSIGN_OR_RETURN(const backup::RestoreOptions options,
-                         OptionsOf(request.flags->member, &request.members));
   backup::Offline offline = ThisMachine();
   absl::StatusOr<replay::Rebuilt> rebuilt;
   const auto make = [&](base::FileSystem& fs, const server::DataDir& dir) {
     offline.fs = &fs;
-    rebuilt = replay::RestoreMember(request, place, offline, options, dir);
+    rebuilt = replay::RestoreMember(request, place, offline, request.options, dir);
     return rebuilt.status();
   };
   ETCDD_ASSIGN_OR_RETURN(*aside, RestoreInto(request.flags->member, make));
@@ -129,49 +132,39 @@ std::vector<std::string> WarningsOf(const RestoreRequest& request, const OpenedA
   return warnings;
 }
 
-std::string ResultText(const RestoreRequest& request, const replay::Rebuilt& rebuilt,
+RestoreResult ResultOf(const RestoreRequest& request, const replay::Rebuilt& rebuilt,
                        const std::string& aside) {
-  const BackupFlags& flags = *request.flags;
-  std::string text = absl::StrCat(
-      "restored ", replay::PositionText(rebuilt.end), " of timeline ", request.timeline->id.Name(),
-      " to ", ForTerminal(flags.to_file.empty() ? flags.member.DataDirOrDefault() : flags.to_file),
-      "\n");
+  const std::string timeline = request.timeline->id.Name();
+  RestoreResult result{
+      absl::StrCat(replay::PositionText(rebuilt.end), " of timeline ", timeline),
+      absl::StrCat("--timeline ", timeline, " --log-index ", rebuilt.end.index, " "),
+      request.raise_to, aside, request.members};
+  result.file = request.flags->to_file;
   if (rebuilt.compared_at.has_value()) {
-    absl::StrAppend(&text, "the hash equals the live cluster's at revision ",
-                    rebuilt.compared_at->revision, "\n");
+    result.checks = absl::StrCat("the hash equals the live cluster's at revision ",
+                                 rebuilt.compared_at->revision, "\n");
   }
-  if (request.raise_to != 0) {
-    absl::StrAppend(&text, "the revision is raised to ", request.raise_to,
-                    " and marked compacted\n");
-  }
-  if (!aside.empty()) absl::StrAppend(&text, "the old data is in ", ForTerminal(aside), "\n");
-  if (flags.to_file.empty() && flags.member.is_for_service) {
-    absl::StrAppend(&text, "the members are ", ForTerminal(request.members.list), "\n");
-  }
-  if (flags.to_file.empty()) {
-    absl::StrAppend(&text, "restore the other members with: ",
-                    ForTerminal(PinningFlags(request, rebuilt.end)), "\n");
-  }
-  return text;
+  return result;
 }
 
 std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& rebuilt,
                        const std::string& aside, const std::vector<std::string>& warnings) {
   const BackupFlags& flags = *request.flags;
   const bool is_file = !flags.to_file.empty();
-  return absl::StrCat(R"({"timeline":)", JsonText(request.timeline->id.Name()), R"(,"revision":)",
-                      rebuilt.end.revision, R"(,"time":)",
-                      JsonText(replay::TimeText(rebuilt.end.time)), R"(,"logIndex":)",
-                      rebuilt.end.index, R"(,"raisedTo":)",
-                      request.raise_to == 0 ? "null" : absl::StrCat(request.raise_to),
-                      is_file ? R"(,"file":)" : R"(,"dataDir":)",
-                      JsonText(is_file ? flags.to_file : flags.member.DataDirOrDefault()),
-                      R"(,"base":)", JsonText(rebuilt.base.Name()), R"(,"entries":)",
-                      rebuilt.end.index - rebuilt.base.end.index, R"(,"hashComparedAt":)",
-                      rebuilt.compared_at.has_value() ? PositionJson(*rebuilt.compared_at) : "null",
-                      R"(,"flagsForOtherMembers":)", JsonText(PinningFlags(request, rebuilt.end)),
-                      aside.empty() ? "" : R"(,"oldData":)" + JsonText(aside), R"(,"warnings":)",
-                      JsonList(warnings, JsonText), "}\n");
+  return absl::StrCat(
+      R"({"timeline":)", JsonText(request.timeline->id.Name()), R"(,"revision":)",
+      rebuilt.end.revision, R"(,"time":)", JsonText(replay::TimeText(rebuilt.end.time)),
+      R"(,"logIndex":)", rebuilt.end.index, R"(,"raisedTo":)",
+      request.raise_to == 0 ? "null" : absl::StrCat(request.raise_to),
+      is_file ? R"(,"file":)" : R"(,"dataDir":)",
+      JsonText(is_file ? flags.to_file : flags.member.DataDirOrDefault()), R"(,"base":)",
+      JsonText(rebuilt.base.Name()), R"(,"entries":)", rebuilt.end.index - rebuilt.base.end.index,
+      R"(,"hashComparedAt":)",
+      rebuilt.compared_at.has_value() ? PositionJson(*rebuilt.compared_at) : "null",
+      R"(,"flagsForOtherMembers":)", JsonText(ResultOf(request, rebuilt, aside).FlagsForOthers()),
+      flags.member.IsDryRun() ? R"(,"dryRun":true)" : "",
+      aside.empty() ? "" : R"(,"oldData":)" + JsonText(aside), R"(,"warnings":)",
+      JsonList(warnings, JsonText), "}\n");
 }
 
 }  // namespace
@@ -191,6 +184,7 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   request.timeline = plan.timeline;
   request.target = plan.target;
   ETCDD_ASSIGN_OR_RETURN(request.raise_to, RaisedRevision(flags, opened.catalog));
+  if (flags.to_file.empty()) ETCDD_RETURN_IF_ERROR(PrepareDataDir(request, plan));
   Work work(opened.store.get(), "restoring");
   std::string aside;
   ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt rebuilt,
@@ -205,7 +199,7 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
     std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
   }
   std::fputs((is_json ? ResultJson(request, rebuilt, aside, warnings)
-                      : ResultText(request, rebuilt, aside))
+                      : ResultOf(request, rebuilt, aside).Text(flags.member))
                  .c_str(),
              stdout);
   return absl::OkStatus();

@@ -3,15 +3,10 @@
 #include <unistd.h>
 
 #include <atomic>
-#include <cerrno>
-#include <cstdlib>
-#include <cstring>
 
-#include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/source.h"
 #include "server/backup/progress.h"
 #include "server/backup/replay/cancellable_backend.h"
-#include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/os/memory/memory_budget.h"
 #include "server/os/memory/memory_limit.h"
@@ -57,29 +52,6 @@ Work::~Work() {
   canceller_.join();
   sigaction(SIGINT, &former_interrupt_, nullptr);
   sigaction(SIGTERM, &former_terminate_, nullptr);
-}
-
-absl::StatusOr<std::unique_ptr<ScratchDir>> ScratchDir::Make(const std::string& parent) {
-  std::string path = parent + "/etcddutl-scratch-XXXXXX";
-  if (mkdtemp(path.data()) == nullptr) {
-    return absl::FailedPreconditionError(absl::StrCat("cannot make scratch space in ", parent, ": ",
-                                                      std::strerror(errno),
-                                                      ". Name another --scratch-dir"));
-  }
-  return std::unique_ptr<ScratchDir>(new ScratchDir(std::move(path)));
-}
-
-ScratchDir::~ScratchDir() {
-  const absl::Status removed = ThisMachine().fs->RemoveTree(path_);
-  if (!removed.ok()) {
-    ETCDD_LOG(kWarn, "failed to remove scratch space", {{"path", path_}, base::LogField(removed)});
-  }
-}
-
-std::string ScratchParent(const std::string& flag) {
-  if (!flag.empty()) return flag;
-  const char* const variable = std::getenv("TMPDIR");
-  return variable != nullptr && *variable != '\0' ? variable : "/var/tmp";
 }
 
 }  // namespace etcdd::utl

@@ -10,6 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/synchronization/notification.h"
+#include "cmd/etcddutl/scratch_dir.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/objects/object_store.h"
 #include "server/backup/replay/replay_options.h"
@@ -38,25 +39,5 @@ class Work {
   absl::Notification ended_;
   std::thread canceller_;  // a signal handler may not call the store, which may wait for minutes
 };
-
-// A new directory that only this user can read. The destructor removes it.
-class ScratchDir {
- public:
-  static absl::StatusOr<std::unique_ptr<ScratchDir>> Make(const std::string& parent);
-  ~ScratchDir();
-  ScratchDir(const ScratchDir&) = delete;
-  ScratchDir& operator=(const ScratchDir&) = delete;
-
-  // A name in it.
-  std::string PathOf(const std::string& name) const { return path_ + "/" + name; }
-
- private:
-  explicit ScratchDir(std::string path) : path_(std::move(path)) {}
-
-  const std::string path_;
-};
-
-// `flag` if it is given, else $TMPDIR, else /var/tmp: /tmp is often in memory.
-std::string ScratchParent(const std::string& flag);
 
 }  // namespace etcdd::utl

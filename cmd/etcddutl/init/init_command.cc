@@ -101,7 +101,7 @@ absl::Status RunAction(Action action, Request request) {
                     "Choose another directory");
   }
   request.dir = base::WithoutLastSlashes(request.dir);
-  // WriteOut puts this before an argument that looks like a command, such as a client "backup".
+  // A shell completes the name of a folder with this.
   if (request.name.starts_with("./")) request.name.erase(0, 2);
   ETCDD_ASSIGN_OR_RETURN(const std::string steps, action(request));
   std::fputs(steps.c_str(), stdout);

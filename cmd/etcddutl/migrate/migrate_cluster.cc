@@ -12,6 +12,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "cmd/etcdd/secret_files.h"
+#include "cmd/etcddutl/confirm.h"
+#include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/migrate/migration_facts.h"
 #include "cmd/etcddutl/migrate/migration_plan.h"
 #include "cmd/etcddutl/migrate/migration_run.h"
@@ -89,8 +91,9 @@ absl::Status Finish(MemberClient& ask, const ClusterFacts& cluster) {
   return last;
 }
 
-// Whether the operator wants what cannot be undone. A script says so by --yes.
-absl::Status Confirm(const std::string& warning) {
+// Whether the operator wants what cannot be undone. A script says so by --yes, or on stdin.
+absl::Status ConfirmFinish(const std::string& warning) {
+  if (WillAsk({})) return Confirm({warning}, {});
   if (AskForYes(warning, stdout)) return absl::OkStatus();
   return absl::CancelledError("nothing was changed: --finish needs a yes, or the flag --yes");
 }
@@ -138,6 +141,22 @@ absl::StatusOr<ClusterFacts> ChangeAll(MemberClient& ask, const ClusterFacts& cl
   return ChangeAllMembers(cluster, steps, absl::Seconds(flags.step_timeout_seconds));
 }
 
+absl::Status TakePeerSettings(const CLI::App& command, MigrationFlags& flags) {
+  ETCDD_ASSIGN_OR_RETURN(const server::Config config, ReadSettings(command));
+  if (flags.peer_urls.empty()) {
+    flags.peer_urls = server::UrlTexts(config.initial_advertise_peer_urls);
+  }
+  if (!flags.peer_secret_file.empty()) return absl::OkStatus();
+  const server::TlsSettings& own = config.peer_tls;
+  net::TlsConfig& tls = flags.peer_tls;
+  if (tls.trusted_ca_file.empty()) tls.trusted_ca_file = own.trusted_ca_file;
+  if (tls.cert_file.empty() && tls.key_file.empty()) {
+    tls.cert_file = own.client_cert_file.empty() ? own.cert_file : own.client_cert_file;
+    tls.key_file = own.client_cert_file.empty() ? own.key_file : own.client_key_file;
+  }
+  return absl::OkStatus();
+}
+
 absl::Status Run(const MigrationFlags& flags) {
   ETCDD_ASSIGN_OR_RETURN(const MemberClient::Options options, MemberClientOptions(flags));
   ETCDD_ASSIGN_OR_RETURN(const auto ask, MemberClient::Create(options));
@@ -159,7 +178,7 @@ absl::Status Run(const MigrationFlags& flags) {
   if (!next.can_finish) {
     return absl::FailedPreconditionError("the change cannot be finished yet: " + next.text);
   }
-  if (!flags.yes) ETCDD_RETURN_IF_ERROR(Confirm(next.finish_warning));
+  if (!flags.yes) ETCDD_RETURN_IF_ERROR(ConfirmFinish(next.finish_warning));
   ETCDD_RETURN_IF_ERROR(Finish(*ask, cluster));
   std::printf("The cluster has etcdd's own version.\n");
   return absl::OkStatus();
@@ -222,7 +241,13 @@ void AddMigrateCluster(CLI::App& app, std::function<absl::Status()>& run) {
   command.add_flag("--back", flags->back, "Print the next step of a rollback to etcd")
       ->excludes("--run", "--finish", "--data-dir");
   command.add_flag("--yes", flags->yes, "With --finish: do not ask for confirmation");
-  command.callback([flags, &run] { run = [flags] { return Run(*flags); }; });
+  AddSettingsFlags(command);
+  RequireUnlessSettings(command, "--peer-urls");
+  const auto work = [flags, &command] {
+    if (HasSettings(command)) ETCDD_RETURN_IF_ERROR(TakePeerSettings(command, *flags));
+    return Run(*flags);
+  };
+  command.callback([work, &run] { run = work; });
 }
 
 }  // namespace etcdd::utl

@@ -15,6 +15,7 @@
 #include "cmd/etcddutl/undo/branch.h"
 #include "cmd/etcddutl/undo/kubernetes/deletion.h"
 #include "cmd/etcddutl/undo/kubernetes/selection.h"
+#include "cmd/etcddutl/undo/recent_deletions.h"
 #include "cmd/etcddutl/undo/store_reader.h"
 #include "server/backup/replay/cancellable_backend.h"
 #include "server/backup/replay/rebuild.h"
@@ -209,12 +210,16 @@ absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster)
   const bool has_archive = !flags.archive.url.empty();
   bool is_search = target.kind == Kind::kNewest;
   if (is_search && flags.namespace_name.empty()) {
-    return absl::InvalidArgumentError("undo needs the moment to go back to: --revision or --time");
+    const absl::StatusOr<std::string> found = RecentDeletionsText(flags.prefix, cluster);
+    return absl::InvalidArgumentError(absl::StrCat(
+        "undo needs the moment to go back to: --revision or --time\n",
+        found.ok() ? *found
+                   : absl::StrCat("Cannot list the deletions: ", found.status().message())));
   }
   if (target.kind == Kind::kTime && !has_archive) {
     return absl::InvalidArgumentError(
         "--time needs --from with the URL of the archive, since a cluster's history has no times. "
-        "Without an archive use --revision");
+        "Without an archive use --revision. --env-file takes the URL from a member's settings");
   }
   Past then{cluster.Reader(), target.revision};
   if (!flags.namespace_name.empty()) {
@@ -248,7 +253,8 @@ absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster)
   return absl::OutOfRangeError(absl::StrCat(
       is_search ? "the namespace's deletion is not in the history: " : "", "revision ",
       then.revision,
-      " has been compacted. Give the URL of the cluster's archive (--backup-url) with --from"));
+      " has been compacted. Give the URL of the cluster's archive (--backup-url) with --from, "
+      "or a member's settings with --env-file"));
 }
 
 }  // namespace etcdd::undo

@@ -1,11 +1,7 @@
 #include "cmd/etcddutl/undo/undo.h"
 
-#include <unistd.h>
-
-#include <cstdio>
-
 #include "absl/strings/str_cat.h"
-#include "cmd/etcddutl/terminal.h"
+#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/undo/kubernetes/object_graph.h"
 #include "cmd/etcddutl/undo/report.h"
 #include "cmd/etcddutl/undo/then.h"
@@ -13,15 +9,6 @@
 
 namespace etcdd::undo {
 namespace {
-
-absl::Status Confirm(const Plan& plan) {
-  if (isatty(STDIN_FILENO) == 0) {
-    return absl::FailedPreconditionError(
-        "nothing was changed: without a terminal to ask on, undo needs --yes or --dry-run");
-  }
-  if (utl::AskForYes("This changes " + KeyCount(plan.writes()), stderr)) return absl::OkStatus();
-  return absl::CancelledError("nothing was changed");
-}
 
 absl::StatusOr<std::string> OtherHistoryWarning(Comparison& comparison) {
   uint64_t newer = 0;
@@ -65,7 +52,10 @@ absl::Status Undo(const Flags& flags, client::Client& client, const std::string&
   Report report(is_json);
   absl::Status status = report.ShowPlan(comparison.plan, UndoWording(flags, comparison), warnings);
   const bool is_wanted = !flags.dry_run && comparison.plan.writes() > 0;
-  if (status.ok() && is_wanted && !flags.yes) status = Confirm(comparison.plan);
+  if (status.ok() && is_wanted) {
+    status = utl::Confirm({"This changes " + KeyCount(comparison.plan.writes())},
+                          {.yes = flags.yes, .scripts_need_yes = true});
+  }
   const bool is_applied = status.ok() && is_wanted;
   if (is_applied) status = Write(comparison, objects, cluster, report);
   report.End(is_applied);

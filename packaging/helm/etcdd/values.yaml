@@ -113,6 +113,8 @@ backup:
   # If all members are empty, they restore the newest state. Otherwise they wait for an operator.
   # `replicaCount` cannot change while this is on.
   restoreIfEmpty: false
+  # With restoreIfEmpty: restores the state at this time, such as "2026-12-26T10:15:00Z".
+  restoreTime: ""
   # With restoreIfEmpty: the timeline to restore, as `etcddutl backup list` names it.
   restoreTimeline: ""
   # With restoreIfEmpty: uploads nothing, for a release that rehearses another's restore.

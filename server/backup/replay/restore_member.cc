@@ -1,9 +1,12 @@
 #include "server/backup/replay/restore_member.h"
 
 #include <algorithm>
+#include <string>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
 #include "server/backup/archive/local_record.h"
 #include "server/backup/archive/log_file.h"
 #include "server/backup/replay/check_files.h"
@@ -24,10 +27,37 @@ void DiscountTornUpload(objects::ObjectStore& store, archive::Timeline& timeline
   if (absl::IsDataLoss(archive::ReadLog(store, logs.back()).status())) logs.back().stored_bytes = 0;
 }
 
+// `choice` is NAME, NAME@TIME or @TIME. A release without times refuses the last two, whereas it
+// would ignore a variable of their own and restore the latest state.
+absl::StatusOr<RecoveryPlan> PlanForFounder(const archive::Catalog& catalog,
+                                            const std::string& choice, absl::Time now) {
+  const size_t at = choice.find('@');
+  if (at == std::string::npos) return PlanRecovery(catalog, {.timeline = choice, .now = now});
+  const std::string text = choice.substr(at + 1);
+  absl::Time time;
+  if (!absl::ParseTime(absl::RFC3339_full, text, &time, nullptr)) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "\"", absl::CHexEscape(text), "\" is not a time such as 2026-12-26T10:15:00Z"));
+  }
+  ETCDD_ASSIGN_OR_RETURN(
+      RecoveryPlan plan,
+      PlanRecovery(catalog, {choice.substr(0, at), RecoveryTarget::OfTime(time), now}));
+  // The time may be left over from an earlier restore, and would drop all writes since then.
+  if (at == 0 && catalog.IsSuperseded(*plan.timeline)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(TimeText(time), " is in timeline ", plan.timeline->id.Name(),
+                     ", which a later one has replaced. For the latest state, remove the time"));
+  }
+  return plan;
+}
+
 }  // namespace
 
 absl::StatusOr<int64_t> RaisedRevision(const archive::Catalog& catalog) {
-  const int64_t highest = HighestRevision(catalog);
+  return RaisedRevision(HighestRevision(catalog));
+}
+
+absl::StatusOr<int64_t> RaisedRevision(int64_t highest) {
   const auto raised = membership::NextRevision(0, kRaiseStep, highest, /*margin=*/kRaiseStep);
   if (!raised.has_value()) {
     return absl::FailedPreconditionError(
@@ -88,8 +118,7 @@ absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& co
   for (archive::Timeline& timeline : catalog.timelines) DiscountTornUpload(*place.store, timeline);
   if (catalog.timelines.empty())
     return absl::NotFoundError("the backup is gone; start the member again");
-  const auto plan = PlanRecovery(
-      catalog, {.timeline = config.backup.restore_timeline, .now = place.clock->Wall()});
+  const auto plan = PlanForFounder(catalog, config.backup.restore_timeline, place.clock->Wall());
   if (!plan.ok()) {
     return absl::FailedPreconditionError(
         absl::StrCat(plan.status().message(),

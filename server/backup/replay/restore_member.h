@@ -23,6 +23,7 @@ namespace etcdd::replay {
 // The rounding gives members the same result even if the archive grows a little meanwhile.
 inline constexpr int64_t kRaiseStep = 1'000'000'000;
 absl::StatusOr<int64_t> RaisedRevision(const archive::Catalog& catalog);
+absl::StatusOr<int64_t> RaisedRevision(int64_t highest);
 
 struct RestorePoint {
   const archive::Timeline* timeline = nullptr;
@@ -46,8 +47,8 @@ absl::StatusOr<Rebuilt> RestoreMember(const RestorePoint& point, const ReplayOpt
                                       const backup::Offline& offline,
                                       backup::RestoreOptions options, const server::DataDir& dir);
 
-// For --backup-restore-if-empty: restores the newest state, with a raised revision, for the member
-// and the cluster that `cluster` names.
+// For --backup-restore-if-empty: restores the newest state, or that of --backup-restore-timeline,
+// with a raised revision, for the member and the cluster that `cluster` names.
 absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& config,
                             const server::BootstrapOptions& cluster);
 

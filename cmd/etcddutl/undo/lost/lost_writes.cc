@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/terminal.h"
 #include "cmd/etcddutl/undo/kubernetes/object_graph.h"
@@ -51,14 +52,30 @@ Wording LostWording(const LostWritesFlags& flags, const LostPlan& lost) {
 
 // A Txn can require that a key is absent, but not that it has stayed absent. So this looks for keys
 // that a client wrote and deleted between the plan and the Txn.
-absl::Status CheckNoneWasRevived(const LostWritesFlags& flags, const LostPlan& lost,
-                                 Cluster& cluster) {
-  if (lost.created.empty()) return absl::OkStatus();
+absl::StatusOr<KeySet> DeletedSincePlan(const LostWritesFlags& flags, const LostPlan& lost,
+                                        Cluster& cluster) {
   KeySet deleted;
+  if (lost.created.empty()) return deleted;
   ETCDD_RETURN_IF_ERROR(VisitDeletionsFrom(lost.checked_revision + 1, RangeOfPrefix(flags.prefix),
                                            cluster, [&](std::string_view key) {
                                              if (lost.created.contains(key)) deleted.emplace(key);
                                            }));
+  return deleted;
+}
+
+absl::Status ConfirmPutBack(const LostWritesFlags& flags, const LostPlan& lost, Cluster& cluster) {
+  if (!utl::WillAsk({.yes = flags.yes})) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(utl::Confirm({"This changes " + KeyCount(lost.plan.writes())}, {}));
+  ETCDD_ASSIGN_OR_RETURN(const KeySet deleted, DeletedSincePlan(flags, lost, cluster));
+  if (deleted.empty()) return absl::OkStatus();
+  return absl::AbortedError(
+      "a client has deleted some of these keys meanwhile. Nothing was changed; run the command "
+      "again");
+}
+
+absl::Status CheckNoneWasRevived(const LostWritesFlags& flags, const LostPlan& lost,
+                                 Cluster& cluster) {
+  ETCDD_ASSIGN_OR_RETURN(const KeySet deleted, DeletedSincePlan(flags, lost, cluster));
   std::string lines;
   for (const std::string& key : deleted) {
     etcdserverpb::RangeRequest request;
@@ -105,7 +122,9 @@ absl::Status LostWrites(const LostWritesFlags& flags, client::Client& client,
   warnings.insert(warnings.begin(), lost->warnings.begin(), lost->warnings.end());
   Report report(is_json);
   absl::Status status = report.ShowPlan(lost->plan, LostWording(flags, *lost), warnings);
-  const bool is_applied = status.ok() && flags.put_back && lost->plan.writes() > 0;
+  const bool is_wanted = flags.put_back && lost->plan.writes() > 0;
+  if (status.ok() && is_wanted) status = ConfirmPutBack(flags, *lost, cluster);
+  const bool is_applied = status.ok() && is_wanted;
   if (is_applied) status = WriteLostKeys(flags, *lost, objects, cluster, report);
   report.End(is_applied);
   if (!status.ok() || !flags.put_back || lost->unchecked == 0) return status;

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "cmd/etcddutl/archive/archive_commands.h"
+#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/number_flags.h"
@@ -18,7 +19,7 @@ void AddLostWritesCommand(CLI::App& backup, std::function<absl::Status()>& run) 
   CLI::App& command = *backup.add_subcommand(
       "lost-writes", "List the writes that a failover or a restore has lost, and put them back");
   command.add_option("URL", flags->archive.url, "Archive: file:///PATH or s3://BUCKET/PREFIX");
-  AddSettingsFlags(command);
+  AddSettingsFlags(command);  // they may be those of an old member, so they name no endpoint
   AddArchiveFlags(command, flags->archive);
   command.get_option("--timeline")
       ->description("The old timeline. Needed if the archive has several");
@@ -41,6 +42,7 @@ void AddLostWritesCommand(CLI::App& backup, std::function<absl::Status()>& run) 
   command.add_option("--prefix", flags->prefix, "Only list and put back the keys with this prefix");
   command.add_flag("--put-back", flags->put_back,
                    "Repeat the lost writes to keys that the cluster has not changed since");
+  command.add_flag("--yes", flags->yes, kYesHelp);
   command.add_flag("--without-lease", flags->without_lease,
                    "Also put back keys whose lease is gone. They get no lease and never expire");
   command.add_flag("--include-unchecked", flags->include_unchecked,

@@ -111,6 +111,12 @@
 {{- if and .readOnly (not .restoreIfEmpty) }}
 - backup.readOnly: it needs backup.restoreIfEmpty. Keep both on for a rehearsal.
 {{- end }}
+{{- if and .restoreTime (not .restoreIfEmpty) }}
+- backup.restoreTime: it needs backup.restoreIfEmpty. Set it to "" after the restore.
+{{- end }}
+{{- if and .restoreTime (toDate "2006-01-02T15:04:05Z07:00" (toString .restoreTime)).IsZero }}
+- backup.restoreTime: give a time with its zone, such as 2026-12-26T10:15:00Z.
+{{- end }}
 {{- if and .restoreTimeline (not .restoreIfEmpty) }}
 - backup.restoreTimeline: it needs backup.restoreIfEmpty. Set it to "" after the restore.
 {{- end }}

@@ -5,6 +5,8 @@ kind: ConfigMap
 data:
   ETCD_INITIAL_CLUSTER: {{ include "etcdd.members" . | quote }}
   ETCD_BACKUP_RESTORE_IF_EMPTY: {{ quote .Values.backup.restoreIfEmpty }}
-  {{- with .Values.backup.restoreTimeline }}
+  {{- $choice := .Values.backup.restoreTimeline | default "" }}
+  {{- with .Values.backup.restoreTime }}{{ $choice = print $choice "@" . }}{{ end }}
+  {{- with $choice }}
   ETCD_BACKUP_RESTORE_TIMELINE: {{ quote . }}
   {{- end }}

@@ -1,0 +1,238 @@
+#!/usr/bin/env python3
+"""What etcddutl's commands share: help, --env-file and the question. Also `etcddutl restore`."""
+
+import datetime
+import os
+import pathlib
+import pty
+import re
+import select
+import shlex
+import subprocess
+import unittest
+
+import backup_case
+import member
+import restore_case
+from restore_case import pairs, revision_of
+
+MANUAL = pathlib.Path(__file__).resolve().parents[3] / "packaging/manual"
+QUESTION = "Type yes to go on: "
+
+
+def files_in(folder):
+    return {path: path.read_bytes() for path in pathlib.Path(folder).rglob("*") if path.is_file()}
+
+
+class HelpTest(restore_case.RestoreTest):
+    def offered(self, *words):
+        return self.tool("__complete", " ".join(("etcddutl", *words))).split()
+
+    def test_each_command_is_listed_and_has_an_example_and_a_manual(self):
+        listed = re.findall(r"^  ([a-z-]+) .*\n +etcddutl \1\b", self.tool("--help"), re.MULTILINE)
+        self.assertCountEqual(listed, self.offered(""))
+        self.assertEqual(listed[0], "doctor")
+        manual = subprocess.check_output(
+            [MANUAL / "manual.sh", MANUAL / "etcddutl.1.in", "1", backup_case.utl_binary()],
+            text=True).replace("\\-", "-")
+        for name in set(listed) - {"completion"}:
+            for words in [(name, inner) for inner in self.offered(name, "")] or [(name,)]:
+                self.assertIn(f".SS etcddutl {' '.join(words)} ", manual)
+                examples = re.findall(r"^  (etcddutl .*)", self.tool(*words, "-h"), re.MULTILINE)
+                self.assertTrue(examples, words)
+                flags = set(self.offered(*words, "--"))
+                for example in examples:
+                    self.assertIn(f"\n{example}\n", manual)
+                    self.assertLessEqual(set(re.findall(r"--[a-z-]+", example)), flags)
+
+    def test_abbreviations_and_arguments_keep_their_meaning(self):
+        for short in "r", "re", "res":
+            self.assertIn("etcddutl resize [", self.tool(short, "--help"))
+            self.assertIn("etcddutl snapshot restore [", self.tool("snapshot", short, "--help"))
+        self.client(m := self.member().start()).put(b"restore/key", b"v")
+        self.assertIn("restore/", self.tool("du", "restore", "--endpoints", m.endpoint))
+
+
+class SettingsCase(restore_case.RestoreTest):
+    """A running member with /app/k=first at revision 2, and /app/k=second at revision 3."""
+
+    def setUp(self):
+        super().setUp()
+        self.data = self.path("data")
+        self.m = self.archiving("--audit-log-path", self.path("audit"), data_dir=self.data)
+        pathlib.Path(self.path("env")).write_text(
+            f"ETCD_BACKUP_URL={self.url}\nETCD_DATA_DIR={self.data}\nETCD_NAME=default\n"
+            f"ETCD_ADVERTISE_CLIENT_URLS=http://{self.m.endpoint}\n"
+            f"ETCD_INITIAL_ADVERTISE_PEER_URLS=http://127.0.0.1:{self.m.peer_port}\n"
+            f"ETCD_AUDIT_LOG_PATH={self.path('audit')}\n", "utf-8")
+        self.settings = ("--env-file", self.path("env"))
+        self.client(self.m).put(b"/app/k", b"first")
+        self.shipped(self.client(self.m))
+        self.time = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        self.client(self.m).put(b"/app/k", b"second")
+        self.shipped(self.client(self.m))
+
+    def run_with_settings(self, *words, **options):
+        return self.tool(*words, *self.settings, **options)
+
+    def snapshot(self, revision):
+        path = self.path(f"{revision}.db")
+        self.run_with_settings("restore", "--revision", revision, "--keep-revision",
+                               "--to-file", path)
+        return path
+
+    def served(self, data_dir):
+        """The value, the revision and the cluster's ID."""
+        m = self.member(data_dir=data_dir).start()
+        reply = self.client(m).get(b"/app/k")
+        m.terminate()
+        return reply.kvs[0].value, reply.header.revision, reply.header.cluster_id
+
+
+class RestoreTest(SettingsCase):
+    def test_an_archive(self):
+        restore = ("restore", "--time", self.time)
+        self.assertIn("would restore revision 2 ", self.run_with_settings(*restore, "--dry-run"))
+        self.assertIn("stop the member first", self.run_with_settings(*restore, "--yes", code=1))
+        self.m.terminate()
+        before = files_in(self.data)
+        self.assertTrue(
+            self.run_with_settings(*restore, self.archive, "--dry-run", "-w", "json")["dryRun"])
+        self.assertIn("needs --yes", self.run_with_settings(*restore, code=1))
+        self.assertIn("BACKUP is required", self.run_with_settings("restore", "", "--yes", code=1))
+        self.assertEqual(files_in(self.data), before)
+        self.assertIn("member.replaced.1", self.run_with_settings(*restore, "--yes"))
+        self.assertEqual(self.served(self.data)[:2], (b"first", 2 * 10**9))
+
+    def test_a_snapshot_twice_repeats_no_revision_and_no_cluster_id(self):
+        file = self.snapshot(2)
+        self.m.terminate()
+        states = [self.served(self.data)]
+        before = files_in(self.data)
+        self.assertIn("would restore", self.run_with_settings("restore", file, "--dry-run"))
+        self.assertIn("needs an archive",
+                      self.run_with_settings("restore", file, "--time=-1m", "--yes", code=128))
+        self.assertEqual(files_in(self.data), before)
+        for _ in range(2):
+            said = self.run_with_settings("restore", file, "--yes", "-w", "json")
+            states.append(self.served(self.data))
+            self.assertEqual(states[-1][:2], (b"first", said["raisedTo"]))
+            self.assertGreater(states[-1][1], states[-2][1] + 10**9)
+        pinned = shlex.split(said["flagsForOtherMembers"])
+        for name, source in ("same", file), ("other", self.snapshot(3)):
+            self.run_with_settings("restore", source, "--data-dir", self.path(name), *pinned)
+        self.assertEqual(self.served(self.path("same")), states[-1])
+        states.append(self.served(self.path("other")))
+        self.assertEqual(len({state[2] for state in states}), 4)
+
+    def test_an_empty_member_restores_a_time_once(self):
+        self.m.terminate()
+        [old] = self.timelines()
+        flags = ("--initial-cluster-state=auto", "--backup-restore-if-empty",
+                 "--backup-restore-timeline")
+        restored = self.archiving(*flags, f"@{self.time}")
+        self.assertEqual(self.client(restored).value(b"/app/k"), b"first")
+        restored.terminate()
+        for time, reason in (self.time, "a later one has replaced"), ("-10m", "is not a time"):
+            refused = self.member("--backup-url", self.url, *flags, f"@{time}")
+            refused.launch()
+            self.until(reason, lambda m=refused, text=reason: text in m.log())
+            refused.kill()
+        named = self.archiving(*flags, f"{old['name']}@{self.time}")
+        self.assertEqual(self.client(named).value(b"/app/k"), b"first")
+
+
+class EnvFileTest(SettingsCase):
+    def test_settings_stand_for_arguments(self):
+        self.assertIn("/app/", self.run_with_settings("du"))
+        self.run_with_settings("quota", "list")
+        self.assertIn("etcdd", self.run_with_settings("migrate-cluster"))
+        self.m.terminate()
+        for words in ("hashkv",), ("snapshot", "status"), ("wal", "dump"):
+            self.assertEqual(self.run_with_settings(*words), self.tool(*words, self.data))
+        self.assertIn("whole", self.run_with_settings("audit", "verify"))
+        self.assertIn("FILE is required", self.run_with_settings("snapshot", "export", code=1))
+        self.run_with_settings("snapshot", "export", self.path("out.db"))
+        self.assertEqual(self.tool("hashkv", self.path("out.db")), self.tool("hashkv", self.data))
+
+    def test_undo_names_the_revisions_and_finds_the_archive(self):
+        client = self.client(self.m)
+        for number in range(9):
+            client.put(b"/app/%d" % number, b"v")
+        then, revision = pairs(client), revision_of(client)
+        for key in then:
+            client.delete(key)
+        for _ in range(6):
+            client.put(b"/app/\x1b", b"v")
+            client.delete(b"/app/\x1b")
+        undo = ("undo", "--prefix", "/app/")
+        said = self.run_with_settings(*undo, "--yes", code=128)
+        self.assertIn(f"--revision {revision} is before the deletion of 10 keys", said)
+        self.assertEqual(said.count(r"1 key, /app/\x1b"), 5)
+        client.compact(self.shipped(client))
+        self.run_with_settings(*undo, "--revision", revision, "--yes")
+        self.assertEqual(pairs(client), then)
+
+
+class QuestionTest(SettingsCase):
+    def terminal(self):
+        ends = pty.openpty()
+        for end in ends:
+            self.addCleanup(os.close, end)
+        return ends
+
+    def answer(self, words, text):
+        """Returns the exit code."""
+        keyboard, terminal = self.terminal()
+        process = subprocess.Popen([backup_case.utl_binary(), *words, *self.settings],
+                                   stdin=terminal, stdout=terminal, stderr=terminal)
+        self.addCleanup(process.kill)
+        os.write(keyboard, text + b"\n")
+        shown, over = b"", member.deadline()
+        while process.poll() is None or select.select([keyboard], [], [], 0)[0]:
+            self.assertFalse(over(), shown)
+            if select.select([keyboard], [], [], 0.02)[0]:
+                shown += os.read(keyboard, 1 << 16)
+        self.assertRegex(shown.decode(), f"(?s)Plan: .*{QUESTION}")
+        return process.returncode
+
+    def assert_asks(self, state, *words):
+        before = state()
+        self.assertEqual((self.answer(words, b"no"), state()), (1, before))
+        self.assertEqual(self.answer(words, b"yes"), 0)
+        self.assertNotEqual(state(), before)
+
+    def test_a_stopped_member(self):
+        file = self.snapshot(2)
+        self.m.terminate()
+        self.assert_asks(pathlib.Path(file).read_bytes, "snapshot", "export", file)
+        for words in (("failover",), ("restore",), ("restore", file),
+                      ("backup", "restore", "--set-aside-old-data"),
+                      ("snapshot", "restore", file, "--set-aside-old-data"), ("set-aside",)):
+            self.assert_asks(lambda: files_in(self.data), *words)
+
+    def test_a_script_that_inherits_a_terminal_is_not_asked(self):
+        self.m.terminate()
+        for words in ("failover",), ("backup", "restore", "--set-aside-old-data"), ("set-aside",):
+            self.assertNotIn(QUESTION, self.run_with_settings(*words, stdin=self.terminal()[1]))
+
+    def test_the_removal_of_a_member(self):
+        own = f"default=http://127.0.0.1:{self.m.peer_port}"
+        self.run_with_settings("resize", "--members",
+                               f"{own},new=http://127.0.0.1:{member.free_port()}")
+        self.assert_asks(lambda: len(self.client(self.m).members()), "resize", "--members", own)
+
+    def test_the_archive(self):
+        self.m.terminate()
+        [old] = self.timelines()
+        self.run_with_settings("restore", "--revision", 2, "--yes")
+        new = self.archiving(data_dir=self.data)
+        self.assert_asks(lambda: pairs(self.client(new)),
+                         "backup", "lost-writes", "--put-back", "--endpoints", new.endpoint)
+        new.terminate()
+        for words in ("accept-loss",), ("delete-timeline", "--timeline", old["name"], "--force"):
+            self.assert_asks(lambda: files_in(self.archive), "backup", *words)
+
+
+if __name__ == "__main__":
+    unittest.main()

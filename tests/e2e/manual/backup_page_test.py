@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The commands of docs/backup.md do what it says."""
 
+import copy
 import json
 import os
 import re
@@ -25,7 +26,7 @@ class BackupPageTest(reader.PageTest):
     def assert_restored(self, m, endpoint="127.0.0.1:2379"):
         self.assert_value(m, "greeting", "hello", endpoint)
         self.assertRegex(m.do(f"etcdctl --endpoints {endpoint} get greeting -w json"),
-                         r'"revision":1\d{9},')
+                         r'"revision":2\d{9},')
 
     def share_mount(self, *machines):
         shared = tempfile.mkdtemp(dir=machine.scratch())
@@ -93,7 +94,7 @@ class BackupPageTest(reader.PageTest):
         self.await_archive(m, 3)
         old, empty = self.timelines(m)
         self.follow_with_timeline("A cluster has started empty", old, m)
-        m.do(f"systemctl stop etcdd && etcddutl backup restore {SETTINGS} --set-aside-old-data "
+        m.do(f"systemctl stop etcdd && etcddutl restore {SETTINGS} "
              f"--timeline {old} && systemctl start etcdd")
         self.assert_value(m, "greeting", "hello")
         self.follow_with_timeline("Delete a timeline", empty, m)
@@ -137,17 +138,26 @@ class BackupPageTest(reader.PageTest):
         self.await_archive(m, 3, archive)
         return before
 
+    def steps(self, target="", source=SETTINGS):
+        """The commands of a restore, changed as the page says for another target or source."""
+        printed = self.below("Restore to ten minutes ago")
+        changed = copy.deepcopy(printed)
+        for original, command in zip(printed, changed):
+            original.used = True
+            command.text = command.text.replace("--time -10m", target).replace(SETTINGS, source)
+        return changed
+
     def test_a_cluster_to_ten_minutes_ago(self):
         machines = self.three()
         self.share_mount(*machines)
         self.start_services(machines, more=f"ETCD_BACKUP_URL={URL}\n")
         before = self.make_a_mistake(machines[0], "m1:2379", SETTINGS)
-        look, stop, first, others, health = self.below("Restore to ten minutes ago")
+        look, stop, first, others, health = self.steps(f"--time {before}")
         self.follow(look, machines[0])
         self.follow(stop, *machines)
         # As printed, it asks for a time before this cluster existed.
-        self.assert_fails_and_starts_nothing(first, machines[0], "nearest moment")
-        first.text = first.text.replace("-10m", before)
+        self.assert_fails_and_starts_nothing(self.steps("--time -10m")[2], machines[0],
+                                             "nearest moment")
         self.restore_first_member(first, others, machines[0])
         self.follow(others, *machines[1:])
         self.follow(health, machines[0])
@@ -161,13 +171,13 @@ class BackupPageTest(reader.PageTest):
     def test_one_member_to_ten_minutes_ago(self):
         m = self.machine("m1")
         self.share_mount(m)
-        restore, start = self.below("Without systemd")
-        m.serve(start.text)
+        m.serve(f"etcdd --backup-url {URL}")
         self.await_archive(m, 1)
         m.do("etcdctl put greeting hello")
-        restore.text = restore.text.replace("-10m", self.make_a_mistake(m, "127.0.0.1:2379", URL))
+        before = self.make_a_mistake(m, "127.0.0.1:2379", URL)
         m.end()
-        self.follow([restore, start], m)
+        m.do(f"etcddutl restore {URL} --data-dir default.etcd --time {before}")
+        m.serve(f"etcdd --backup-url {URL}")
         self.assert_value(m, "greeting", "hello")
         self.await_archive(m, 2_000_000_000)
         m.write("/etc/default/etcdd", f"ETCD_BACKUP_URL={URL}\n")
@@ -177,9 +187,8 @@ class BackupPageTest(reader.PageTest):
         """Runs `first`, and writes the flags that it prints into `others`."""
         code, output = m.run(first.text)
         self.assertIsNone(first.fault(code, output), output)
-        first.used = True
         pinned = re.search("other members with: (.*)", output)[1]
-        others.text = re.sub("--timeline .* MEMBERS", pinned, others.text)
+        others.text = others.text.replace("FLAGS", pinned)
 
     def test_a_cluster_from_its_archive(self):
         machines = self.three()
@@ -187,7 +196,7 @@ class BackupPageTest(reader.PageTest):
             m.write(KEY_FILE, KEY)
         self.start_services(machines, more=self.s3_settings())
         self.await_archive(machines[0], 2, SETTINGS)
-        stop, first, others = self.below("Restore a cluster from the archive")
+        _, stop, first, others, _ = self.steps()
         self.follow(stop, *machines)
         machines = [self.replace(machines[0]), machines[1], self.replace(machines[2])]
         machines[0].do(f"mkdir -p {DATA} disk/lost+found && mount -n --bind disk {DATA}")
@@ -218,7 +227,8 @@ class BackupPageTest(reader.PageTest):
         self.follow(live + self.below("Check a snapshot"), m)
         m.do("etcdctl put greeting later")
         m.end()
-        self.follow(self.below("Restore a snapshot on one member"), m)
+        m.do("etcddutl restore backup.db --data-dir new.etcd")
+        m.serve("etcdd --data-dir new.etcd")
         self.assert_restored(m)
         m.end()
         self.follow(export, m)
@@ -230,12 +240,14 @@ class BackupPageTest(reader.PageTest):
         first = machines[0]
         first.do("etcdctl --endpoints m1:2379 snapshot save backup.db && scp backup.db m2: && "
                  "scp backup.db m3: && etcdctl --endpoints m1:2379 put greeting later")
-        stop, restore, health, delete = self.below("Restore a snapshot on a cluster")
+        look, stop, restore, others, health = self.steps(source=f"backup.db {SETTINGS}")
+        self.follow(look, first)
         self.follow(stop, *machines)
         first.do("mv backup.db whole.db && head -c 9000 whole.db >backup.db")
         self.assert_fails_and_starts_nothing(restore, first, "backup.db")
         first.do("mv whole.db backup.db")
-        self.follow([restore, health, delete], *machines)
+        self.restore_first_member(restore, others, first)
+        self.follow([others, health], *machines[1:])
         for m in machines:
             self.assert_restored(first, f"{m.ip}:2379")
 

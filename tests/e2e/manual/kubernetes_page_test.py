@@ -4,6 +4,7 @@ FromEtcd370Test runs only if it is named: CI does not build its releases of etcd
 
 import datetime
 import json
+import re
 import shutil
 import string
 import sys
@@ -140,6 +141,19 @@ class KubernetesPageTest(NodesTest):
         machine.until(f"the archive has revision {revision}", has_it)
         return revision
 
+    def restore(self, assignment=":", target=""):
+        steps = self.below("Restore")
+        first, others = steps[4:6]
+        self.follow(steps[:4], *self.nodes)
+        for node in self.nodes:
+            node.do(assignment)
+        said = self.nodes[0].do(f"{first.text} {target}")
+        self.assertIsNone(first.fault(0, said))
+        for node in self.nodes[1:]:
+            node.do(others.text.replace("FLAGS", re.search("other members with: (.*)", said)[1]))
+        first.used = others.used = True
+        self.follow(steps[6:], *self.nodes)
+
     def test_an_archive_an_undo_and_a_point_in_time(self):
         first = self.nodes[0]
         self.change_to_etcdd()
@@ -174,10 +188,7 @@ class KubernetesPageTest(NodesTest):
         time = datetime.datetime.now(datetime.timezone.utc).isoformat()
         first.insist(f"etcdctl put {KEY} later")
         self.await_archive()
-        for node in self.nodes:
-            node.do(f"time={time}")
-        restore = self.below("Restore")
-        self.follow([*restore[:3], *self.below("To a point in time"), *restore[5:]], *self.nodes)
+        self.restore("backup=file://$archive", f"--time {time}")
         self.await_all("first", "etcdd")
 
     def test_final_change_restore_and_back_by_a_backup(self):
@@ -188,12 +199,13 @@ class KubernetesPageTest(NodesTest):
             shutil.copy(first.path("/var/lib/etcd-backup.db"), node.path("/var/lib"))
         restore = self.below("Restore")
         self.follow(self.below("Roll back to etcd"), *self.nodes)
-        with_etcd = [*restore[:4], *self.below("With a snapshot"), *restore[5:]]
-        for steps, runs in (restore, "etcdd"), (with_etcd, "etcd"):
+        with_etcd = [*restore[:4], *self.below("With a snapshot"), *restore[6:]]
+        for run_steps, runs in ((self.restore, "etcdd"),
+                                (lambda: self.follow(with_etcd, *self.nodes), "etcd")):
             first.insist(f"etcdctl put {KEY} later")
-            self.follow(steps, *self.nodes)
+            run_steps()
             self.await_all("first", runs)
-            self.assertRegex(first.do(f"etcdctl get {KEY} -w json"), r'"revision":1\d{9},')
+            self.assertRegex(first.do(f"etcdctl get {KEY} -w json"), r'"revision":[12]\d{9},')
             machine.until("all pods", lambda: len(first.do("crictl ps -q --name .").split()) == 4)
 
         local = yaml.safe_load(self.content(self.below("Tell kubeadm")[0]))["etcd"]["local"]

@@ -34,6 +34,7 @@ class UndoPageTest(reader.PageTest):
     def test_from_the_archive(self):
         self.m.do("etcdctl put /app/password hush")
         self.await_archive(2)
+        self.m.write("/etc/default/etcdd", f"ETCD_BACKUP_URL={URL}\n")
         look, undo = self.below("Undo from the archive")
         look.text = look.text.replace("-10m", self.m.do("date -u +%FT%T.%NZ").strip())
         self.m.do("etcdctl del --prefix /app/ && etcdctl compact 3")

@@ -68,11 +68,12 @@ class DisasterTest(backup_case.BackupTest):
                 "ETCD_LISTEN_PEER_URLS": m.peer, "ETCD_INITIAL_ADVERTISE_PEER_URLS": m.peer,
                 "ETCD_INITIAL_CLUSTER": ",".join(f"{one.name}={one.peer}" for one in machines)}
             (m.folder / "env").write_text("".join(f"{k}={v}\n" for k, v in settings.items()))
-        _, first, others = [command.text for command in page.parse(page.read("docs/backup.md"))
-                            if command.heading == "Restore a cluster from the archive"]
+        _, _, first, others, _ = [command.text.replace("--time -10m", "")
+                                  for command in page.parse(page.read("docs/backup.md"))
+                                  if command.heading == "Restore to ten minutes ago"]
         pinned = re.search("other members with: (.*)", self.restore_and_start(machines[0], first))
         for m in machines[1:]:
-            self.restore_and_start(m, re.sub("--timeline .* MEMBERS", pinned[1], others))
+            self.restore_and_start(m, others.replace("FLAGS", pinned[1]))
         for m in machines:
             self.until(f"{m.name} has the key", lambda m=m: self.client(m).value(b"k") == b"v")
             self.assertTrue((m.folder / "volume/lost+found").is_dir())

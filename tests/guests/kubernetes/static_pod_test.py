@@ -207,14 +207,16 @@ class SingleNodeTest(StaticPodTest):
         self.await_archive()
         self.plane.stop()
         restore = self.below("Restore")
-        self.follow([*restore[:3], *self.below("To a point in time"), *restore[5:]], self.node)
+        self.follow(restore[:4], self.node)
+        self.node.do(f"backup=file://$archive; {restore[4].text} --time $time")
+        self.follow(restore[6:], self.node)
         self.start_api_server()
         self.plane.call("GET", f"{SHOP}/secrets/it")
         self.plane.stop()
 
     def restore_snapshots(self):
         """No API server runs. So the second restore meets a kubelet that has never reached one."""
-        restore = self.below("Restore")
+        restore = [step for step in self.below("Restore") if "FLAGS" not in step.text]  # one node
         with_etcd = [*self.below("Roll back to etcd"), *restore[:4],
                      *self.below("With a snapshot"), *restore[5:]]
         self.follow(self.below("Back up"), self.node)

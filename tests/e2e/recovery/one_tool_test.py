@@ -11,6 +11,7 @@ import shlex
 import subprocess
 import unittest
 
+import api
 import backup_case
 import member
 import restore_case
@@ -136,7 +137,7 @@ class RestoreTest(SettingsCase):
         for time, reason in (self.time, "a later one has replaced"), ("-10m", "is not a time"):
             refused = self.member("--backup-url", self.url, *flags, f"@{time}")
             refused.launch()
-            self.until(reason, lambda m=refused, text=reason: text in m.log())
+            self.until(reason, lambda m=refused, text=reason: text in m.log_text())
             refused.kill()
         named = self.archiving(*flags, f"{old['name']}@{self.time}")
         self.assertEqual(self.client(named).value(b"/app/k"), b"first")
@@ -220,7 +221,8 @@ class QuestionTest(SettingsCase):
         own = f"default=http://127.0.0.1:{self.m.peer_port}"
         self.run_with_settings("resize", "--members",
                                f"{own},new=http://127.0.0.1:{member.free_port()}")
-        self.assert_asks(lambda: len(self.client(self.m).members()), "resize", "--members", own)
+        self.assert_asks(lambda: self.client(self.m).MemberList(api.MemberListRequest()).members,
+                         "resize", "--members", own)
 
     def test_the_archive(self):
         self.m.terminate()

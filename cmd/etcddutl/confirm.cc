@@ -12,9 +12,9 @@ namespace etcdd::utl {
 bool WillAsk(const Consent& consent) {
   if (consent.yes || isatty(STDIN_FILENO) == 0) return false;
   if (consent.scripts_need_yes) return true;
-  // A script inherits its terminal. It must not wait at a question that nobody sees or can answer.
+  // A script inherits its terminal. But only a typed command leads the foreground process group.
   const pid_t foreground = tcgetpgrp(STDIN_FILENO);
-  return isatty(STDERR_FILENO) != 0 && (foreground <= 0 || foreground == getpgrp());
+  return isatty(STDERR_FILENO) != 0 && (foreground <= 0 || foreground == getpid());
 }
 
 std::string PlanText(const std::vector<std::string>& steps) {

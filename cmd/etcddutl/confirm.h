@@ -16,8 +16,8 @@ inline constexpr char kYesHelp[] = "Do not ask for confirmation";
 
 struct Consent {
   bool yes = false;  // --yes
-  // False for a command that scripts may run without --yes. It asks only if it runs in the
-  // foreground, and both stdin and stderr are a terminal.
+  // False for a command that scripts may run without --yes. It asks only if a person has typed
+  // it, and both stdin and stderr are a terminal.
   bool scripts_need_yes = false;
 };
 

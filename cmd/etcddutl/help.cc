@@ -37,7 +37,8 @@ std::vector<Situation> Situations() {
         "snapshot restore backup.db --data-dir new.etcd", "snapshot export backup.db" + settings}},
       {"set up or change a cluster",
        {"init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3", "init add m4=10.0.0.4", "init remove m4",
-        "init client app", "init renew", "resize --members m1=PEER_URL,m2=PEER_URL,m3=PEER_URL",
+        "init client app", "init renew", "init revoke app", "init rotate trust", "init rebuild",
+        "init verify --dir m1", "resize --members m1=PEER_URL,m2=PEER_URL,m3=PEER_URL",
         "quota set /app/ --bytes 1GiB", "quota list", "quota remove /app/"}},
       {"migrate from etcd",
        {"migrate-cluster --peer-urls http://10.0.0.1:2380",
@@ -90,7 +91,7 @@ void ArrangeHelp(CLI::App& app) {
     for (const std::string& example : situation.examples) {
       CLI::App& command = CommandOfExample(app, example);
       const std::string footer = command.get_footer();
-      if (absl::StrContains(footer, "Examples:")) continue;
+      if (absl::StrContains(footer, "Example")) continue;
       command.footer(absl::StrCat(footer, footer.empty() ? "" : "\n\n", "Example:\n  ",
                                   app.get_name(), " ", example));
     }

@@ -82,7 +82,7 @@ absl::Status PrepareExport(CLI::App& command, Flags& flags) {
   }
   ETCDD_RETURN_IF_ERROR(ApplySettings(command));
   std::error_code error;
-  if (!std::filesystem::is_regular_file(flags.export_path, error)) return absl::OkStatus();
+  if (std::filesystem::file_size(flags.export_path, error) == 0 || error) return absl::OkStatus();
   return Confirm({"Overwrite " + flags.export_path + " with a snapshot of " + flags.path},
                  {.yes = flags.yes});
 }

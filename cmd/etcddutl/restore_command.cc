@@ -27,6 +27,7 @@
 #include "server/backup/backup_file.h"
 #include "server/backup/check_dir.h"
 #include "server/backup/replay/restore_member.h"
+#include "server/backup/replay/timeline_order.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::utl {
@@ -45,9 +46,25 @@ struct SnapshotPlan {
   int64_t revision = 0;
   uint32_t hash = 0;
   int64_t raise_to = 0;  // 0: the revision is kept
+  std::vector<std::string> warnings = {};
 };
 
-absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags) {
+// After an earlier restore, clients have seen revisions far above the snapshot's. Returns the
+// highest one in the old data and the archive, or 0 if neither can be read.
+int64_t HighestKnownRevision(const RestoreFlags& member, const server::BackupConfig& config) {
+  const auto old =
+      backup::CheckDir(ThisMachine(), server::DataDir(member.DataDirOrDefault(), member.wal_dir));
+  const int64_t highest = old.ok() ? old->revision : 0;
+  if (config.url.empty()) return highest;
+  const auto store = objects::OpenObjectStore(
+      config.url, {.key_file = config.key_file, .retry_time = absl::ZeroDuration()});
+  if (!store.ok()) return highest;
+  const auto catalog = archive::ReadCatalog(**store);
+  return catalog.ok() ? std::max(highest, replay::HighestRevision(*catalog)) : highest;
+}
+
+absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags,
+                                          const server::BackupConfig& config) {
   const RestoreFlags& member = flags.member;
   ETCDD_ASSIGN_OR_RETURN(
       auto reader, backup::OpenBackup(*ThisMachine().fs, member.path, member.skip_hash_check));
@@ -56,22 +73,38 @@ absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags) {
   ETCDD_ASSIGN_OR_RETURN(const int64_t revision, mvcc::LastRevision(view));
   ETCDD_ASSIGN_OR_RETURN(const mvcc::HashKvResult hashed, mvcc::HashKvOf(view, 0));
   SnapshotPlan plan{revision, hashed.hash, flags.raise_to.value_or(0)};
+  if (!config.url.empty()) {
+    plan.warnings.emplace_back(
+        "the archive will not know that this cluster replaces the old one. Give all members a new "
+        "--backup-url before you start them");
+  }
   if (flags.keep_revision || plan.raise_to > revision) return plan;
   if (flags.raise_to.has_value()) {
     return absl::InvalidArgumentError(
         absl::StrCat("--raise-to must be above the restored revision, ", revision));
   }
-  // After an earlier restore, clients have seen revisions far above the snapshot's.
-  const auto old =
-      backup::CheckDir(ThisMachine(), server::DataDir(member.DataDirOrDefault(), member.wal_dir));
-  ETCDD_ASSIGN_OR_RETURN(plan.raise_to,
-                         replay::RaisedRevision(std::max(revision, old.ok() ? old->revision : 0)));
+  const int64_t known = HighestKnownRevision(member, config);
+  ETCDD_ASSIGN_OR_RETURN(plan.raise_to, replay::RaisedRevision(std::max(revision, known)));
+  if (known == 0) {
+    plan.warnings.push_back(
+        absl::StrCat("no stopped member's data and no archive tells the old cluster's revision. If "
+                     "it has reached ",
+                     plan.raise_to, ", as after an earlier restore, give a higher --raise-to"));
+  }
   return plan;
 }
 
-// `has_archive`: the member's settings name one.
-absl::Status RestoreSnapshotFile(const BackupFlags& flags, bool has_archive, bool is_json) {
-  ETCDD_ASSIGN_OR_RETURN(const SnapshotPlan plan, PlanSnapshot(flags));
+void PrintRestoreWarnings(const std::vector<std::string>& warnings) {
+  for (const std::string& warning : warnings) {
+    std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
+  }
+}
+
+// `config` names the member's archive, if it has one.
+absl::Status RestoreSnapshotFile(const BackupFlags& flags, const server::BackupConfig& config,
+                                 bool is_json) {
+  ETCDD_ASSIGN_OR_RETURN(const SnapshotPlan plan, PlanSnapshot(flags, config));
+  PrintRestoreWarnings(plan.warnings);
   const RestoreFlags& member = flags.member;
   ChosenMembers members;
   ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options, OptionsOf(member, &members));
@@ -87,14 +120,8 @@ absl::Status RestoreSnapshotFile(const BackupFlags& flags, bool has_archive, boo
   ETCDD_ASSIGN_OR_RETURN(const std::string aside,
                          RestoreFileInto(member, options, work.place().progress));
   work.WipeBar();
-  if (has_archive) {
-    members.warnings.emplace_back(
-        "the archive does not know that this cluster replaces the old one. Give all members a new "
-        "--backup-url before you start them");
-  }
-  for (const std::string& warning : members.warnings) {
-    std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
-  }
+  PrintRestoreWarnings(members.warnings);
+  members.warnings.insert(members.warnings.end(), plan.warnings.begin(), plan.warnings.end());
   const RestoreResult result{state, "", plan.raise_to, aside, members};
   const std::string text =
       is_json ? absl::StrCat(R"({"revision":)", plan.revision, R"(,"raisedTo":)",
@@ -138,9 +165,9 @@ absl::Status RunRestore(CLI::App& command, BackupFlags& flags, const std::string
     return absl::InvalidArgumentError(absl::StrCat(
         flag, " needs an archive, and ", ForTerminal(member.path), " is no URL or directory"));
   }
-  const bool has_archive =
-      HasSettings(command) && !ReadSettings(command).value_or(server::Config()).backup.url.empty();
-  return RestoreSnapshotFile(flags, has_archive, is_json);
+  if (!HasSettings(command)) return RestoreSnapshotFile(flags, {}, is_json);
+  ETCDD_ASSIGN_OR_RETURN(const server::Config config, ReadSettings(command));
+  return RestoreSnapshotFile(flags, config.backup, is_json);
 }
 
 }  // namespace

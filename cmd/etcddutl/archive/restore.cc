@@ -53,9 +53,8 @@ absl::Status PrepareDataDir(RestoreRequest& request, const replay::RecoveryPlan&
   ETCDD_ASSIGN_OR_RETURN(request.options, OptionsOf(member, &request.members));
   const bool is_newest = plan.target.kind == replay::RecoveryTarget::Kind::kNewest;
   return ApproveRestore(
-      absl::StrCat(is_newest ? "the latest state" : "the state at " + plan.target.ToString(),
-                   " of timeline ", plan.timeline->id.Name(), ", which ends at ",
-                   replay::PositionText(plan.window.last), ","),
+      absl::StrCat(is_newest ? replay::PositionText(plan.window.last) : plan.target.ToString(),
+                   " of timeline ", plan.timeline->id.Name()),
       RaiseStep(request.raise_to), member);
 }
 

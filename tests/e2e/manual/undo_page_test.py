@@ -2,6 +2,7 @@
 """The commands of docs/undo.md do what it says."""
 
 import json
+import re
 
 import registry
 from manual import machine, reader
@@ -19,9 +20,9 @@ class UndoPageTest(reader.PageTest):
         self.m.serve(f"etcdd --backup-url {URL}")
         self.await_archive(1)
 
-    def await_archive(self, revision):
+    def await_archive(self, revision, archive=URL):
         def has_it():
-            code, output = self.m.run(f"etcddutl backup list {URL} -w json")
+            code, output = self.m.run(f"etcddutl backup list {archive} -w json")
             return code == 0 and any(span["to"]["revision"] >= revision
                                      for one in json.loads(output)["timelines"]
                                      for span in one["restorable"])
@@ -41,6 +42,26 @@ class UndoPageTest(reader.PageTest):
         self.await_archive(3)
         self.follow([look, undo], self.m)
         self.assert_value(self.m, "/app/password", "hush")
+
+    def test_the_examples_of_the_help_on_a_cluster_from_init(self):
+        self.m.end()
+        m, desk = self.machine("m2"), self.m
+        desk.do("install -d -o etcdd /mnt/own && "
+                "etcddutl init m1=10.0.0.2 --backup-url file:///mnt/own && scp -r cluster/m1 m2:")
+        m.do(f"mount -n --bind {desk.home}/backups /mnt && cp -r m1 /etc/etcdd")
+        m.serve("set -a; . m1/etcdd.env; etcdd")
+        desk.insist("etcddutl du --env-file cluster/admin/etcdctl.env")
+        connect, look, by_revision, by_time = re.findall(
+            r"^  ((?:\.|etcddutl) .*)", desk.do("etcddutl undo --help"), re.MULTILINE)
+        desk.do(f"{connect} && etcdctl put /app/password hush && etcdctl del --prefix /app/")
+        desk.do(by_revision.replace("41", re.search(r"--revision (\d+)", desk.run(look)[1])[1]))
+        self.assert_value(desk, "/app/password", "hush")
+        self.await_archive(4, "--env-file cluster/m1/etcdd.env")
+        by_time = by_time.replace("-10m", desk.do("date -u +%FT%T.%NZ").strip())
+        desk.do("etcdctl del --prefix /app/ && etcdctl compact 5")
+        self.await_archive(5, "--env-file cluster/m1/etcdd.env")
+        desk.do(by_time)
+        self.assert_value(desk, "/app/password", "hush")
 
     def test_a_namespace(self):
         shop = registry.Object("namespaces/shop", form="json")

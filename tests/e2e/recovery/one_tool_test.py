@@ -11,7 +11,6 @@ import shlex
 import subprocess
 import unittest
 
-import api
 import backup_case
 import member
 import restore_case
@@ -60,11 +59,14 @@ class SettingsCase(restore_case.RestoreTest):
     def setUp(self):
         super().setUp()
         self.data = self.path("data")
-        self.m = self.archiving("--audit-log-path", self.path("audit"), data_dir=self.data)
+        self.peer = f"http://127.0.0.1:{member.free_port()}"
+        self.m = self.archiving("--audit-log-path", self.path("audit"), "--listen-peer-urls",
+                                self.peer, "--initial-advertise-peer-urls", self.peer,
+                                "--name", "one", data_dir=self.data)
         pathlib.Path(self.path("env")).write_text(
-            f"ETCD_BACKUP_URL={self.url}\nETCD_DATA_DIR={self.data}\nETCD_NAME=default\n"
+            f"ETCD_BACKUP_URL={self.url}\nETCD_DATA_DIR={self.data}\nETCD_NAME=one\n"
             f"ETCD_ADVERTISE_CLIENT_URLS=http://{self.m.endpoint}\n"
-            f"ETCD_INITIAL_ADVERTISE_PEER_URLS=http://127.0.0.1:{self.m.peer_port}\n"
+            f"ETCD_INITIAL_ADVERTISE_PEER_URLS={self.peer}\n"
             f"ETCD_AUDIT_LOG_PATH={self.path('audit')}\n", "utf-8")
         self.settings = ("--env-file", self.path("env"))
         self.client(self.m).put(b"/app/k", b"first")
@@ -126,6 +128,16 @@ class RestoreTest(SettingsCase):
         states.append(self.served(self.path("other")))
         self.assertEqual(len({state[2] for state in states}), 4)
 
+    def test_a_snapshot_goes_above_the_archive(self):
+        file = self.snapshot(2)
+        self.m.terminate()
+        first = self.run_with_settings("restore", "--yes", "-w", "json")
+        self.archiving(data_dir=self.data).terminate()
+        new = ("restore", file, "--data-dir", self.path("new"))
+        self.assertIn("give a higher --raise-to", self.tool(*new, "--dry-run"))
+        second = self.run_with_settings(*new, "-w", "json")
+        self.assertGreater(second["raisedTo"], first["raisedTo"])
+
     def test_an_empty_member_restores_a_time_once(self):
         self.m.terminate()
         [old] = self.timelines()
@@ -182,11 +194,12 @@ class QuestionTest(SettingsCase):
             self.addCleanup(os.close, end)
         return ends
 
-    def answer(self, words, text):
-        """Returns the exit code."""
+    def answer(self, words, text, script=()):
+        """Returns the exit code, and whether the command has asked."""
         keyboard, terminal = self.terminal()
-        process = subprocess.Popen([backup_case.utl_binary(), *words, *self.settings],
-                                   stdin=terminal, stdout=terminal, stderr=terminal)
+        process = subprocess.Popen(
+            ["setsid", "--ctty", *script, backup_case.utl_binary(), *words, *self.settings],
+            stdin=terminal, stdout=terminal, stderr=terminal)
         self.addCleanup(process.kill)
         os.write(keyboard, text + b"\n")
         shown, over = b"", member.deadline()
@@ -194,13 +207,12 @@ class QuestionTest(SettingsCase):
             self.assertFalse(over(), shown)
             if select.select([keyboard], [], [], 0.02)[0]:
                 shown += os.read(keyboard, 1 << 16)
-        self.assertRegex(shown.decode(), f"(?s)Plan: .*{QUESTION}")
-        return process.returncode
+        return process.returncode, bool(re.search(f"(?s)Plan: .*{QUESTION}", shown.decode()))
 
     def assert_asks(self, state, *words):
         before = state()
-        self.assertEqual((self.answer(words, b"no"), state()), (1, before))
-        self.assertEqual(self.answer(words, b"yes"), 0)
+        self.assertEqual((self.answer(words, b"no"), state()), ((1, True), before))
+        self.assertEqual(self.answer(words, b"yes"), (0, True))
         self.assertNotEqual(state(), before)
 
     def test_a_stopped_member(self):
@@ -215,13 +227,14 @@ class QuestionTest(SettingsCase):
     def test_a_script_that_inherits_a_terminal_is_not_asked(self):
         self.m.terminate()
         for words in ("failover",), ("backup", "restore", "--set-aside-old-data"), ("set-aside",):
-            self.assertNotIn(QUESTION, self.run_with_settings(*words, stdin=self.terminal()[1]))
+            self.assertEqual(self.answer(words, b"no", ("sh", "-c", '"$@"; exit', "sh")),
+                             (0, False))
 
     def test_the_removal_of_a_member(self):
-        own = f"default=http://127.0.0.1:{self.m.peer_port}"
+        own = f"one={self.peer}"
         self.run_with_settings("resize", "--members",
                                f"{own},new=http://127.0.0.1:{member.free_port()}")
-        self.assert_asks(lambda: self.client(self.m).MemberList(api.MemberListRequest()).members,
+        self.assert_asks(lambda: self.etcdctl("member", "list", endpoint=self.m.endpoint),
                          "resize", "--members", own)
 
     def test_the_archive(self):

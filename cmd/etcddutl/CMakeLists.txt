@@ -3,8 +3,8 @@ etcdd_library(
   NAME etcdd_utl
   SOURCES advice.cc environment_file.cc lowered_view.cc migrate/migration_plan.cc
     migrate/migration_run.cc output.cc read_commands.cc restore_target.cc source.cc terminal.cc
-    write_commands.cc restore_options.cc
-  HEADERS commands.h environment_file.h lowered_view.h migrate/migration_plan.h
+    write_commands.cc restore_options.cc confirm.cc
+  HEADERS commands.h confirm.h environment_file.h lowered_view.h migrate/migration_plan.h
     migrate/migration_run.h output.h restore_options.h restore_target.h source.h terminal.h
   DEPENDS etcdd_backup etcdd_base absl::status absl::statusor absl::strings
   PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_mvcc etcdd_proto etcdd_raft

@@ -28,6 +28,16 @@
 namespace etcdd::utl {
 namespace {
 
+// The type of an argument that the settings' data directory can stand for.
+constexpr char kDataDirType[] = "PATH";
+
+std::string DataDirArgument(const CLI::App& command) {
+  for (const CLI::Option* option : command.get_options()) {
+    if (option->get_type_name() == kDataDirType) return option->get_name();
+  }
+  return "";
+}
+
 absl::Status Mistake(const std::string& path, absl::string_view text) {
   return absl::FailedPreconditionError(ForTerminal(absl::StrCat(path, ": ", text)));
 }
@@ -124,6 +134,11 @@ void AddSettingsFlags(CLI::App& command) {
       ->check(is_named);
 }
 
+void AddSettingsFlagsFor(CLI::App& command, const std::string& name) {
+  AddSettingsFlags(command);
+  command.get_option(name)->required(false)->type_name(kDataDirType);
+}
+
 bool HasSettings(const CLI::App& command) {
   return command.count("--env-file") + command.count("--config-file") > 0;
 }
@@ -134,11 +149,16 @@ bool TakesListFromSettings(const CLI::App& command) {
 }
 
 absl::Status ApplySettings(CLI::App& command) {
-  if (!HasSettings(command)) return absl::OkStatus();
+  const std::string argument = DataDirArgument(command);
+  if (!HasSettings(command)) {
+    if (argument.empty() || command.count(argument) > 0) return absl::OkStatus();
+    return absl::FailedPreconditionError(argument + " is required, or --env-file or --config-file");
+  }
+  const std::string data_dir = argument.empty() ? "--data-dir" : argument;
   ETCDD_ASSIGN_OR_RETURN(const server::Config config,
                          ReadConfig(command["--env-file"]->as<std::string>(),
                                     command["--config-file"]->as<std::string>()));
-  const auto given = [&](const char* flag) {
+  const auto given = [&](const std::string& flag) {
     const CLI::Option* const option = command.get_option_no_throw(flag);
     return option != nullptr && option->count() > 0;
   };
@@ -147,14 +167,14 @@ absl::Status ApplySettings(CLI::App& command) {
     return path.empty() || path[0] == '/' ? "" : "depend on the member's working directory";
   };
   const bool discovers = config.discovery.UsesRegistry() || config.discovery.UsesDns();
-  const bool is_elsewhere = !config.wal_dir.empty() && given("--data-dir") &&
-                            base::WithoutLastSlashes(command["--data-dir"]->as<std::string>()) !=
+  const bool is_elsewhere = !config.wal_dir.empty() && given(data_dir) &&
+                            base::WithoutLastSlashes(command[data_dir]->as<std::string>()) !=
                                 base::WithoutLastSlashes(config.data_dir);
   const std::vector<std::array<std::string, 3>> rows = {
       {"URL", config.backup.url},
       {"--key-file", config.backup.key_file},
       {"--name", config.name},
-      {"--data-dir", config.data_dir, if_relative(config.data_dir)},
+      {data_dir, config.data_dir, if_relative(config.data_dir)},
       {"--wal-dir", config.wal_dir,
        is_elsewhere ? "name the WAL of another data directory" : if_relative(config.wal_dir)},
       {"--initial-advertise-peer-urls",

@@ -18,6 +18,10 @@ void AddSettingsFlags(CLI::App& command);
 // given. Puts the variables for S3 into this process's environment, so no other thread may run.
 absl::Status ApplySettings(CLI::App& command);
 
+// For a command whose argument `name`, such as DATA-DIR, is a member's data directory. It adds the
+// two flags, which can then stand for that argument. Call ApplySettings when the command runs.
+void AddSettingsFlagsFor(CLI::App& command, const std::string& name);
+
 // All settings of a member, with its secrets. Without --env-file, this process's ETCD_* variables
 // count. `flags` are more flags of etcdd. Changes the environment as ApplySettings does.
 absl::StatusOr<server::Config> ReadMemberConfig(const CLI::App& command,

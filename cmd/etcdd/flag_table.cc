@@ -249,7 +249,7 @@ constexpr FlagRow kFlags[] = {
      "start a one-member cluster from the data directory, and remove all other members"},
     {"take-over-etcd-data", T::kBool, "false", "", G::kOwn, S::kWorks,
      "migrate an etcd 3.4 to 3.7 data directory in place at startup; etcd's files are kept in "
-     "DATA-DIR/member.etcd"},
+     "DATA-DIR/member/member.etcd"},
     {"io-threads", T::kInt, "-1", "", G::kOwn, S::kWorks,
      "threads for socket I/O and TLS under load, up to 64; -1: (CPUs - 2) / 2, at most 6"},
     {"memory-limit-bytes", T::kUint, "0", "", G::kOwn, S::kWorks,

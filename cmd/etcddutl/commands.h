@@ -39,7 +39,7 @@ absl::Status SnapshotRestore(const RestoreFlags& flags);
 // A backup of `source` (backup, database file, data directory) that etcd of `target_version` takes
 // ("3.5"; empty: as it is).
 absl::Status SnapshotExport(const std::string& source, const std::string& path,
-                            const std::string& target_version);
+                            const std::string& target_version, const std::string& wal_dir);
 
 struct ImportFlags {
   std::string from;

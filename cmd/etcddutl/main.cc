@@ -103,10 +103,13 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
       "export", "Write a snapshot file from a stopped member, or convert one for an older etcd");
   out.add_option("SOURCE", flags.path, "Data directory or snapshot file")->required();
   out.add_option("FILE", flags.export_path, "Snapshot file to write")->required();
+  out.add_option("--wal-dir", flags.wal_dir, "WAL directory, if it is separate");
   out.add_option("--target-version", flags.target_version,
                  "Write the file for this version of etcd, such as 3.5");
   out.callback([&] {
-    run = [&] { return SnapshotExport(flags.path, flags.export_path, flags.target_version); };
+    run = [&] {
+      return SnapshotExport(flags.path, flags.export_path, flags.target_version, flags.wal_dir);
+    };
   });
 }
 

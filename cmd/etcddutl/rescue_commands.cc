@@ -6,14 +6,18 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/confirm.h"
+#include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/subcommands.h"
+#include "cmd/etcddutl/terminal.h"
 #include "mvcc/store/record_facts.h"
 #include "server/backup/check_dir.h"
 #include "server/backup/damaged_store.h"
 #include "server/backup/progress.h"
 #include "server/backup/salvage.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/shell_word.h"
 #include "server/datadir/damage_note.h"
 #include "server/datadir/hidden_files.h"
 #include "server/datadir/own_dir.h"
@@ -25,11 +29,13 @@ using backup::Finding;
 using Json = nlohmann::ordered_json;
 
 constexpr size_t kPrintedFindingsMax = 100;
+constexpr size_t kPrintedDoubtfulKeysMax = 1000;
 
 struct DirFlags {
   std::string dir;
   std::string wal_dir;
   std::string to;
+  bool yes = false;
 };
 
 absl::Status CheckForm(const std::string& form) {
@@ -135,6 +141,61 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
       absl::StrCat(flags.dir, " is damaged (", damaged, damaged == 1 ? " place)" : " places)"));
 }
 
+// Each is a sentence without its full stop.
+std::vector<std::string> WarningsOf(const backup::SalvageReport& report) {
+  if (!report.is_lossy) return {};
+  std::vector<std::string> warnings = {
+      "Data may be lost. Prefer another member, and then the archive (`etcddutl backup list`)",
+      "Keys and leases that the lost part has changed may be missing, outdated, or back after "
+      "their deletion. The revision may be lower than clients have seen"};
+  if (!report.doubtful_keys.empty()) {
+    warnings.push_back(absl::StrCat(report.doubtful_keys.size(), " keys that may be wrong are in ",
+                                    report.doubtful_keys_file, ". The list may be incomplete"));
+  }
+  if (!report.root_password_file.empty()) {
+    warnings.push_back(absl::StrCat(
+        "Changes of users or roles may be lost. So authentication is on, and the only user is "
+        "root, with the new password in ",
+        report.root_password_file, ". Check the roles, add the users again, and delete that file"));
+  } else if (report.has_auth) {
+    warnings.emplace_back("Authentication is on. Check the latest changes of users and roles");
+  } else {
+    warnings.emplace_back("Authentication is off, and nothing readable shows that it was on");
+  }
+  for (const std::string& user : report.removed_users) warnings.push_back("Removed user " + user);
+  warnings.emplace_back(
+      "The data gets a new cluster ID. Give it a new --backup-url, if it has one, or a restore "
+      "will ask which of the two clusters you mean");
+  return warnings;
+}
+
+absl::Status ConfirmLoss(const DirFlags& flags, const backup::SalvageReport& report) {
+  if (!report.is_lossy) return absl::OkStatus();
+  std::vector<std::string> steps = {
+      absl::StrCat("Save the data up to revision ", report.revision, " to ", flags.to)};
+  for (const Finding& finding : report.lost) {
+    if (finding.lost.empty() || steps.size() > kPrintedFindingsMax) continue;
+    steps.push_back("Give up " + finding.lost);
+  }
+  const std::vector<std::string> warnings = WarningsOf(report);
+  steps.insert(steps.end(), warnings.begin(), warnings.end());
+  return Confirm(steps, {.yes = flags.yes});
+}
+
+void PrintLoss(const backup::SalvageReport& report) {
+  PrintFindings(report.rebuilt);
+  if (!report.rebuilt.empty()) std::puts("rebuilt the database from the WAL, which has all writes");
+  PrintFindings(report.lost);
+  if (report.doubtful_keys.size() <= kPrintedDoubtfulKeysMax) {
+    for (const std::string& key : report.doubtful_keys) {
+      std::printf("  may be wrong: %s\n", ForTerminal(key).c_str());
+    }
+  }
+  for (const std::string& warning : WarningsOf(report)) {
+    std::printf("Warning: %s.\n", ForTerminal(warning).c_str());
+  }
+}
+
 absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   ETCDD_RETURN_IF_ERROR(CheckForm(form));
   backup::Offline offline = ThisMachine();
@@ -143,8 +204,9 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   offline.fs = fs.get();
   const server::DataDir from(flags.dir, flags.wal_dir);
   ETCDD_RETURN_IF_ERROR(server::CheckNoHiddenFiles(*fs, from));
+  const auto approve = [&flags](const auto& made) { return ConfirmLoss(flags, made); };
   ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report,
-                         backup::Salvage(offline, from, server::DataDir(flags.to)));
+                         backup::Salvage(offline, from, server::DataDir(flags.to), approve));
   server::WarnIfOwnedByRoot(server::DataDir(flags.to));
   if (form == "json") {
     PrintJson({{"complete", report.lost.empty()},
@@ -152,10 +214,14 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
                {"records", report.records},
                {"entries", report.entries},
                {"forceNewCluster", report.had_others},
-               {"lost", ToJson(report.lost)}});
+               {"lost", ToJson(report.lost)},
+               {"rebuilt", ToJson(report.rebuilt)},
+               {"doubtfulKeysFile", report.doubtful_keys_file},
+               {"rootPasswordFile", report.root_password_file},
+               {"warnings", WarningsOf(report)}});
     return absl::OkStatus();
   }
-  PrintFindings(report.lost);
+  PrintLoss(report);
   std::printf("saved to %s: %lu revisions of keys up to revision %ld, %lu entries of the log\n",
               flags.to.c_str(), report.records, report.revision, report.entries);
   if (report.had_others) {
@@ -163,7 +229,7 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
         "if the other members have a majority, do not use this directory: start the damaged "
         "member, and it repairs itself. Otherwise stop all members first\n");
   }
-  std::printf("start it with: etcdd --data-dir %s%s\n", flags.to.c_str(),
+  std::printf("start it with: etcdd --data-dir %s%s\n", base::ShellWord(flags.to).c_str(),
               report.had_others ? " --force-new-cluster (the first time only)" : "");
   return absl::OkStatus();
 }
@@ -172,24 +238,30 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
 
 void AddRescueCommands(CLI::App& app, const std::string& form, std::function<absl::Status()>& run) {
   const auto flags = std::make_shared<DirFlags>();
+  const auto set_work = [&](CLI::App& command,
+                            absl::Status (*work)(const DirFlags&, const std::string&)) {
+    AddSettingsFlagsFor(command, "DATA-DIR");
+    const auto with_settings = [&command, &form, flags, work] {
+      ETCDD_RETURN_IF_ERROR(ApplySettings(command));
+      return work(*flags, form);
+    };
+    command.callback([&run, with_settings] { run = with_settings; });
+  };
   CLI::App& check = *app.add_subcommand(
       "check", "Check a data directory or snapshot file for corruption; exits with 0 if intact");
-  check
-      .add_option("DATA-DIR", flags->dir,
-                  "Data directory of a stopped member, or a snapshot file; it is not changed")
-      ->required();
+  check.add_option("DATA-DIR", flags->dir,
+                   "Data directory of a stopped member, or a snapshot file; it is not changed");
   check.add_option("--wal-dir", flags->wal_dir, "WAL directory, if it is separate");
-  check.callback([&form, &run, flags] { run = [&form, flags] { return Check(*flags, form); }; });
+  set_work(check, Check);
 
   CLI::App& salvage = *app.add_subcommand(
       "salvage", "Copy the intact data of a corrupt data directory to a new one");
-  salvage
-      .add_option("DATA-DIR", flags->dir, "Data directory of a stopped member; it is not changed")
-      ->required();
+  salvage.add_option("DATA-DIR", flags->dir,
+                     "Data directory of a stopped member; it is not changed");
   salvage.add_option("--wal-dir", flags->wal_dir, "WAL directory, if it is separate");
   salvage.add_option("--to", flags->to, "Data directory to create")->required();
-  salvage.callback(
-      [&form, &run, flags] { run = [&form, flags] { return Salvage(*flags, form); }; });
+  salvage.add_flag("--yes", flags->yes, kYesHelp);
+  set_work(salvage, Salvage);
 }
 
 }  // namespace etcdd::utl

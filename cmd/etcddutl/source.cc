@@ -1,13 +1,20 @@
 #include "cmd/etcddutl/source.h"
 
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "mvcc/bolt/file_view.h"
+#include "server/backup/apply_wal.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/shell_word.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
+#include "server/datadir/owner.h"
 #include "server/start/bootstrap.h"
 #include "wal/synced_end.h"
 #include "wal/wal.h"
@@ -28,21 +35,42 @@ absl::StatusOr<uint64_t> LastIndexOfLog(base::FileSystem& fs, const server::Data
   return log.last_index;
 }
 
-// A member that was killed leaves the newest entries in its log alone; a copy of the database
-// without them would silently lose acknowledged writes.
-absl::Status CheckComplete(base::FileSystem& fs, const server::DataDir& dir,
-                           const mvcc::Backend& backend) {
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t contained, server::ReadConsistentIndex(backend));
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t last_index, LastIndexOfLog(fs, dir));
-  if (contained >= last_index) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "the member in ", dir.root(), " was not stopped in order: its log goes to index ",
-      last_index, ", its database to ", contained,
-      ". Start it once, and stop it or take the backup from it"));
+// A database in a temporary directory.
+struct ScratchDatabase {
+  ~ScratchDatabase() {
+    backend.reset();
+    if (!path.empty()) ThisMachine().fs->RemoveTree(path).IgnoreError();
+  }
+  std::string path;
+  std::shared_ptr<mvcc::Backend> backend;
+};
+
+absl::StatusOr<Source> CopyWithWal(const backup::Offline& offline, const server::DataDir& dir,
+                                   const mvcc::Backend& stored, const std::string& beside) {
+  ETCDD_RETURN_IF_ERROR(server::FindOwner(*offline.fs, dir).status());
+  std::string path = beside + ".scratch-XXXXXX";
+  if (mkdtemp(path.data()) == nullptr) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("cannot make scratch space beside ", beside, ": ", std::strerror(errno)));
+  }
+  const auto copy = std::make_shared<ScratchDatabase>();
+  copy->path = path;
+  ETCDD_LOG(kInfo, "applying the WAL to a copy of the database", {{"path", path}});
+  ETCDD_ASSIGN_OR_RETURN(copy->backend, offline.open_backend(path));
+  ETCDD_RETURN_IF_ERROR(
+      bolt::CopyView(*stored.NewView(), *copy->backend, [] { return absl::OkStatus(); }));
+  ETCDD_ASSIGN_OR_RETURN(
+      const backup::AppliedWal applied,
+      backup::ApplyWal(offline, dir, copy->backend, backup::WalPart::kAllRequests));
+  if (applied.revision > applied.committed_revision) {
+    ETCDD_LOG(kWarn, "the snapshot includes writes whose clients may have got no answer",
+              {{"after-revision", applied.committed_revision}, {"revision", applied.revision}});
+  }
+  return Source{copy, copy->backend->NewView(), 0};
 }
 
 absl::StatusOr<Source> OpenMember(const backup::Offline& offline, const server::DataDir& dir,
-                                  const char* if_running) {
+                                  const char* if_running, const std::string& scratch_beside) {
   ETCDD_ASSIGN_OR_RETURN(std::shared_ptr<base::File> lock, TryLockDataDir(*offline.fs, dir));
   if (lock == nullptr) {
     return absl::FailedPreconditionError(
@@ -55,7 +83,21 @@ absl::StatusOr<Source> OpenMember(const backup::Offline& offline, const server::
   }
   ETCDD_ASSIGN_OR_RETURN(std::shared_ptr<mvcc::Backend> backend,
                          offline.open_backend(current.path));
-  ETCDD_RETURN_IF_ERROR(CheckComplete(*offline.fs, dir, *backend));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t contained, server::ReadConsistentIndex(*backend));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t last_index, LastIndexOfLog(*offline.fs, dir));
+  // Without the newest entries, the database would silently lack acknowledged writes.
+  if (contained < last_index) {
+    const bool has_wal = wal::Wal::Exists(*offline.fs, dir.WalDir());
+    if (has_wal && !scratch_beside.empty()) {
+      return CopyWithWal(offline, dir, *backend, scratch_beside);
+    }
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the member in ", dir.root(), " was not stopped in order: its log goes to index ",
+        last_index, ", its database to ", contained, ". `etcddutl snapshot export ",
+        base::ShellWord(dir.root()), has_wal ? " FILE" : " FILE --wal-dir WAL-DIR",
+        "` writes a snapshot file with both",
+        has_wal ? "" : ". If the WAL is lost, use `etcddutl salvage`"));
+  }
   auto view = backend->NewView();
   using Held = std::pair<std::shared_ptr<base::File>, std::shared_ptr<mvcc::Backend>>;
   return Source{std::make_shared<Held>(std::move(lock), std::move(backend)), std::move(view), 0};
@@ -76,13 +118,21 @@ backup::Offline ThisMachine() {
 absl::StatusOr<Source> OpenSource(const backup::Offline& offline, const std::string& path,
                                   const char* if_running) {
   const server::DataDir dir(path);
-  if (offline.fs->Exists(dir.VersionFile())) return OpenMember(offline, dir, if_running);
+  if (offline.fs->Exists(dir.VersionFile())) return OpenMember(offline, dir, if_running, "");
   const std::string file = offline.fs->Exists(dir.EtcdDbFile()) ? dir.EtcdDbFile() : path;
   ETCDD_ASSIGN_OR_RETURN(auto opened, backup::OpenDatabaseFile(*offline.fs, file));
   ETCDD_RETURN_IF_ERROR(opened.reader->Check());
   const uint64_t bytes = opened.reader->data_bytes();
   return Source{nullptr, std::make_unique<bolt::FileView>(std::move(opened.reader)), bytes,
                 opened.has_checksum};
+}
+
+absl::StatusOr<Source> OpenSourceWithWal(const backup::Offline& offline, const std::string& path,
+                                         const std::string& wal_dir,
+                                         const std::string& scratch_beside) {
+  const server::DataDir dir(path, wal_dir);
+  if (!offline.fs->Exists(dir.VersionFile())) return OpenSource(offline, path);
+  return OpenMember(offline, dir, kSaveFromRunningMember, scratch_beside);
 }
 
 }  // namespace etcdd::utl

@@ -24,11 +24,19 @@ struct Source {
   bool has_checksum = false;
 };
 
+inline constexpr char kSaveFromRunningMember[] = "to back it up use `etcdctl snapshot save`";
+
 // FailedPrecondition: a member runs on the directory, or its log holds entries that its database
 // does not contain yet. DataLoss: a file is damaged (backup::OpenDatabaseFile).
 // `if_running` is the remedy in the error for the directory of a running member.
 absl::StatusOr<Source> OpenSource(
     const backup::Offline& offline, const std::string& path,
-    const char* if_running = "to back it up use `etcdctl snapshot save`");
+    const char* if_running = kSaveFromRunningMember);
+
+// The same, but it applies such entries to a temporary copy of the database, beside the file
+// `scratch_beside`. `wal_dir` may be empty.
+absl::StatusOr<Source> OpenSourceWithWal(const backup::Offline& offline, const std::string& path,
+                                         const std::string& wal_dir,
+                                         const std::string& scratch_beside);
 
 }  // namespace etcdd::utl

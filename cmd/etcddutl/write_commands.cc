@@ -61,9 +61,9 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
 }
 
 absl::Status SnapshotExport(const std::string& source_path, const std::string& path,
-                            const std::string& target_version) {
+                            const std::string& target_version, const std::string& wal_dir) {
   const backup::Offline offline = Telling("writing snapshot");
-  ETCDD_ASSIGN_OR_RETURN(Source source, OpenSource(offline, source_path));
+  ETCDD_ASSIGN_OR_RETURN(Source source, OpenSourceWithWal(offline, source_path, wal_dir, path));
   if (source.file_bytes > 0 && !source.has_checksum) {
     ETCDD_LOG(kWarn,
               "the source has no checksum: a changed key or value would not show, and the new "

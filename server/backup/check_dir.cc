@@ -1,14 +1,11 @@
 #include "server/backup/check_dir.h"
 
-#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "mvcc/backend/buckets.h"
 #include "mvcc/backend/image.h"
 #include "mvcc/backend/rocks_rescue.h"
-#include "mvcc/index/inventory.h"
 #include "server/backup/damaged_log.h"
 #include "server/backup/damaged_store.h"
 #include "server/base/status_macros.h"
@@ -69,43 +66,12 @@ class DirCheck {
       return absl::OkStatus();
     }
     ETCDD_RETURN_IF_ERROR(opened.status());
-    const mvcc::Rescue& rescue = **opened;
-    ETCDD_ASSIGN_OR_RETURN(const StoreFacts facts, ReadFacts(rescue));
-    report_.index = facts.index;
-    report_.compact_revision = facts.compact_revision;
-    RecordReview review(facts.compact_revision, current.path);
-    for (const Bucket bucket : mvcc::ReplicatedBuckets()) {
-      const bool keys = bucket == Bucket::kKey;
-      ETCDD_RETURN_IF_ERROR(
-          rescue.Scan(bucket, {}, {}, [&](std::string_view key, std::string_view value) {
-            if (keys) review.Add(key, value);
-            return true;
-          }));
-    }
-    report_.revision = std::max(review.revision(), facts.compact_revision);
-    report_.records = review.inventory().records;
-    for (const mvcc::Damage& damage : rescue.damages()) {
-      report_.findings.push_back(Describe(damage, current.path));
-    }
-    // Holes were named already.
-    if (rescue.damages().empty()) {
-      for (Finding& finding : review.TakeFindings()) {
-        report_.findings.push_back(std::move(finding));
-      }
-    }
-    return CompareWithProgress(rescue, review, current.path);
-  }
-
-  // What was left out although every file is whole.
-  absl::Status CompareWithProgress(const mvcc::View& view, const RecordReview& review,
-                                   const std::string& path) {
-    ETCDD_ASSIGN_OR_RETURN(const auto stored, StoredInventory(view));
-    if (!stored || *stored == review.inventory()) return absl::OkStatus();
-    const uint64_t found = review.inventory().records;
-    Add(path,
-        absl::StrCat("it holds ", found, " records of keys, and ", stored->records,
-                     " were written and not compacted"),
-        found < stored->records ? absl::StrCat(stored->records - found, " revisions") : "");
+    ETCDD_ASSIGN_OR_RETURN(const StoreReview store, ReviewStore(**opened, current.path));
+    report_.index = store.facts.index;
+    report_.compact_revision = store.facts.compact_revision;
+    report_.revision = store.revision;
+    report_.records = store.records;
+    report_.findings.insert(report_.findings.end(), store.findings.begin(), store.findings.end());
     return absl::OkStatus();
   }
 

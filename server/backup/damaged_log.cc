@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
 #include "wal/record.h"
 #include "wal/replay.h"
@@ -39,7 +40,9 @@ class LogReader {
     }
     ETCDD_RETURN_IF_ERROR(CheckEnd());
     for (wal::SnapshotRecord& mark : marks_) {
-      if (mark.index <= log_.hard_state.commit) log_.newest = std::move(mark);
+      if (mark.index > log_.hard_state.commit) continue;
+      if (mark.index > 0) log_.snapshot_terms[mark.index] = mark.term;
+      log_.newest = std::move(mark);
     }
     return std::move(log_);
   }
@@ -140,6 +143,28 @@ absl::StatusOr<DamagedLog> ReadDamagedLog(
     base::FileSystem& fs, const server::DataDir& dir, uint64_t after,
     absl::FunctionRef<absl::Status(const wal::EntryView& entry)> visit) {
   return LogReader(fs, dir, after, visit).Read();
+}
+
+void VisitUncheckedEntries(base::FileSystem& fs, const server::DataDir& dir,
+                           absl::FunctionRef<void(const wal::EntryView& entry)> visit) {
+  const auto names = wal::ListSegments(fs, dir.WalDir());
+  if (!names.ok()) return;
+  for (const wal::SegmentName& name : *names) {
+    const std::string bytes =
+        base::ReadFile(fs, base::JoinPath(dir.WalDir(), wal::FormatSegmentName(name))).value_or("");
+    // Frames are aligned to the size of their header.
+    for (std::string_view rest = bytes; rest.size() > wal::kFrameHeaderBytes;) {
+      const std::string_view header = rest.substr(0, wal::kFrameHeaderBytes);
+      rest.remove_prefix(header.size());
+      if (header.find_first_not_of('\0') == header.npos) continue;
+      const auto frame = wal::ParseFrame(header.data());
+      if (!frame || frame->record_bytes + frame->padding_bytes > rest.size()) continue;
+      const auto record = wal::ParseRecord(rest.substr(0, frame->record_bytes));
+      if (!record || record->type != wal::RecordType::kEntry) continue;
+      if (const auto entry = wal::ParseEntry(record->data)) visit(*entry);
+      rest.remove_prefix(frame->record_bytes + frame->padding_bytes);
+    }
+  }
 }
 
 }  // namespace etcdd::backup

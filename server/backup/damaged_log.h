@@ -4,6 +4,7 @@
 // locks nothing. Blocks.
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -24,9 +25,10 @@ struct DamagedLog {
   std::vector<Damage> damages;
   bool lacks_end = false;  // records that were synced are missing at the end
 
-  std::string metadata;        // empty: no file could be read
-  wal::HardState hard_state;   // the last one
-  wal::SnapshotRecord newest;  // the last snapshot record up to the commit index
+  std::string metadata;                         // empty: no file could be read
+  wal::HardState hard_state;                    // the last one
+  wal::SnapshotRecord newest;                   // the last snapshot record up to the commit index
+  std::map<uint64_t, uint64_t> snapshot_terms;  // by index, of all such records above index 0
   // The index of the last visited entry, or `after` if there was none.
   uint64_t last_index = 0;
   uint64_t end_index = 0;  // of the last entry or snapshot record that could be read
@@ -40,5 +42,10 @@ struct DamagedLog {
 absl::StatusOr<DamagedLog> ReadDamagedLog(
     base::FileSystem& fs, const server::DataDir& dir, uint64_t after,
     absl::FunctionRef<absl::Status(const wal::EntryView& entry)> visit);
+
+// Visits all that looks like an entry, also after damage, and compares no checksum. It shows what
+// lost entries were about; never apply them. Holds one WAL file in memory.
+void VisitUncheckedEntries(base::FileSystem& fs, const server::DataDir& dir,
+                           absl::FunctionRef<void(const wal::EntryView& entry)> visit);
 
 }  // namespace etcdd::backup

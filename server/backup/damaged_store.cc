@@ -1,6 +1,7 @@
 #include "server/backup/damaged_store.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/buckets.h"
@@ -56,7 +57,52 @@ absl::StatusOr<uint64_t> ReadNumber(const mvcc::View& view, std::string_view key
   return value.size() == sizeof(uint64_t) ? base::ReadBigEndian64(value.data()) : 0;
 }
 
-}  // namespace
+Finding Describe(const mvcc::Damage& damage, const std::string& directory) {
+  Finding finding{directory, damage.what, ""};
+  if (!damage.file.empty()) finding.file = base::JoinPath(directory, damage.file);
+  if (damage.hides == mvcc::Damage::Hides::kKeys) finding.lost = LostKeys(damage);
+  if (damage.hides == mvcc::Damage::Hides::kOthers) finding.lost = LostOthers(damage);
+  return finding;
+}
+
+// A hole does not always say where it begins, so these buckets are read before all others.
+absl::StatusOr<bool> LacksAuthRecords(const mvcc::Rescue& rescue) {
+  for (const Bucket bucket : {Bucket::kAuth, Bucket::kAuthRoles, Bucket::kAuthUsers}) {
+    ETCDD_RETURN_IF_ERROR(
+        rescue.Scan(bucket, {}, {}, [](std::string_view, std::string_view) { return true; }));
+  }
+  bool lacks_manifest = false;  // then nothing says what a lost table held
+  for (const mvcc::Damage& damage : rescue.damages()) {
+    lacks_manifest |= damage.file == "CURRENT" || damage.file.starts_with("MANIFEST-");
+    if (lacks_manifest && damage.file.ends_with(".sst")) return true;
+    if (damage.hides != mvcc::Damage::Hides::kOthers) continue;
+    if (damage.after.empty() || static_cast<Bucket>(damage.after[0]) <= Bucket::kAuthUsers) {
+      return true;
+    }
+  }
+  return false;
+}
+
+// Checks the key bucket for gaps and malformed records. Call Add for each record, in key order.
+class RecordReview {
+ public:
+  RecordReview(int64_t compact_revision, std::string path)
+      : compact_revision_(compact_revision), path_(std::move(path)) {}
+
+  void Add(std::string_view key, std::string_view value);
+
+  const mvcc::Inventory& inventory() const { return inventory_; }
+  int64_t revision() const { return last_; }
+  // Returns the missing revisions and the malformed records.
+  std::vector<Finding> TakeFindings() { return std::move(findings_); }
+
+ private:
+  const int64_t compact_revision_;
+  const std::string path_;
+  mvcc::Inventory inventory_;
+  int64_t last_ = 0;
+  std::vector<Finding> findings_;
+};
 
 void RecordReview::Add(std::string_view key, std::string_view value) {
   const auto decoded = mvcc::DecodeRevision(key);
@@ -79,6 +125,8 @@ void RecordReview::Add(std::string_view key, std::string_view value) {
   if (!fits) findings_.push_back({path_, "a record is no key-value pair", Revisions(main, main)});
 }
 
+}  // namespace
+
 absl::StatusOr<StoreFacts> ReadFacts(const mvcc::View& view) {
   // A store of a higher level may have buckets that this program would overlook.
   const absl::Status level = mvcc::ReadFeatureLevel(view).status();
@@ -94,12 +142,42 @@ absl::StatusOr<StoreFacts> ReadFacts(const mvcc::View& view) {
   return facts;
 }
 
-Finding Describe(const mvcc::Damage& damage, const std::string& directory) {
-  Finding finding{directory, damage.what, ""};
-  if (!damage.file.empty()) finding.file = base::JoinPath(directory, damage.file);
-  if (damage.hides == mvcc::Damage::Hides::kKeys) finding.lost = LostKeys(damage);
-  if (damage.hides == mvcc::Damage::Hides::kOthers) finding.lost = LostOthers(damage);
-  return finding;
+absl::StatusOr<StoreReview> ReviewStore(const mvcc::Rescue& rescue, const std::string& directory) {
+  StoreReview store;
+  ETCDD_ASSIGN_OR_RETURN(store.lacks_auth_records, LacksAuthRecords(rescue));
+  ETCDD_ASSIGN_OR_RETURN(store.facts, ReadFacts(rescue));
+  RecordReview review(store.facts.compact_revision, directory);
+  for (const Bucket bucket : mvcc::ReplicatedBuckets()) {
+    ETCDD_RETURN_IF_ERROR(
+        rescue.Scan(bucket, {}, {}, [&](std::string_view key, std::string_view value) {
+          if (bucket == Bucket::kKey) review.Add(key, value);
+          return true;
+        }));
+  }
+  store.revision = std::max(review.revision(), store.facts.compact_revision);
+  store.records = review.inventory().records;
+  bool has_holes = false;
+  for (const mvcc::Damage& damage : rescue.damages()) {
+    store.findings.push_back(Describe(damage, directory));
+    has_holes |= damage.hides != mvcc::Damage::Hides::kNothing;
+    if (damage.hides != mvcc::Damage::Hides::kKeys) continue;
+    const int64_t last = damage.before.empty() ? -1 : MainOf(damage.before);
+    store.last_lost_revision = std::max(store.last_lost_revision, last <= 0 ? INT64_MAX : last);
+  }
+  // Holes were named already.
+  std::vector<Finding> missing = has_holes ? std::vector<Finding>() : review.TakeFindings();
+  ETCDD_ASSIGN_OR_RETURN(const auto stored, StoredInventory(rescue));
+  if (stored && *stored != review.inventory()) {
+    const uint64_t found = store.records;
+    missing.push_back(
+        {directory,
+         absl::StrCat("it holds ", found, " records of keys, and ", stored->records,
+                      " were written and not compacted"),
+         found < stored->records ? absl::StrCat(stored->records - found, " revisions") : ""});
+  }
+  if (!missing.empty() && !has_holes) store.last_lost_revision = INT64_MAX;
+  store.findings.insert(store.findings.end(), missing.begin(), missing.end());
+  return store;
 }
 
 }  // namespace etcdd::backup

@@ -9,31 +9,9 @@
 
 #include "absl/status/statusor.h"
 #include "mvcc/backend/rocks_rescue.h"
-#include "mvcc/index/inventory.h"
 #include "server/backup/check_dir.h"
 
 namespace etcdd::backup {
-
-// Checks the key bucket for gaps and malformed records. Call Add for each record, in key order.
-class RecordReview {
- public:
-  RecordReview(int64_t compact_revision, std::string path)
-      : compact_revision_(compact_revision), path_(std::move(path)) {}
-
-  void Add(std::string_view key, std::string_view value);
-
-  const mvcc::Inventory& inventory() const { return inventory_; }
-  int64_t revision() const { return last_; }
-  // Returns the missing revisions and the malformed records.
-  std::vector<Finding> TakeFindings() { return std::move(findings_); }
-
- private:
-  const int64_t compact_revision_;
-  const std::string path_;
-  mvcc::Inventory inventory_;
-  int64_t last_ = 0;
-  std::vector<Finding> findings_;
-};
 
 // The applied index, term and compaction revision from the meta bucket; the defaults if absent.
 struct StoreFacts {
@@ -43,7 +21,17 @@ struct StoreFacts {
 };
 absl::StatusOr<StoreFacts> ReadFacts(const mvcc::View& view);
 
-// Converts `damage` to a finding for the operator. `directory` is that of the database.
-Finding Describe(const mvcc::Damage& damage, const std::string& directory);
+struct StoreReview {
+  StoreFacts facts;
+  std::vector<Finding> findings;
+  // These two describe the readable records.
+  int64_t revision = 0;
+  uint64_t records = 0;
+  int64_t last_lost_revision = 0;  // no record of a key after it is lost; 0: none is lost
+  bool lacks_auth_records = false;
+};
+
+// Reads all records. `directory` is that of the database. Requires: nothing has read `rescue` yet.
+absl::StatusOr<StoreReview> ReviewStore(const mvcc::Rescue& rescue, const std::string& directory);
 
 }  // namespace etcdd::backup

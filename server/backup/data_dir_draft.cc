@@ -42,7 +42,7 @@ absl::Status CheckEmpty(base::FileSystem& fs, const server::DataDir& target,
     const std::string path = base::JoinPath(dir, name);
     if (name == base::kLostAndFound || name == server::kRemovedMemberName) continue;
     if (path == base::JoinPath(target.root(), kDraftName) || path == target.LockFile()) continue;
-    if (name == server::kKeptMemberName) continue;
+    if (name == server::kKeptMemberName || name.starts_with(server::kBackupScratchName)) continue;
     if (name.starts_with(server::kReplacedMemberPrefix)) continue;
     if (name.starts_with(server::kUnusedMemberPrefix)) continue;
     const bool of_layout = path == target.MemberDir() || path == target.SnapDir() ||
@@ -107,6 +107,7 @@ absl::Status DataDirDraft::Clear() {
   ETCDD_RETURN_IF_ERROR(base::RemoveContents(*fs_, dir_.SnapDir()));
   if (HasUsualWalDir(dir_)) ETCDD_RETURN_IF_ERROR(base::RemoveContents(*fs_, dir_.WalDir()));
   ETCDD_RETURN_IF_ERROR(base::RemoveDurably(*fs_, dir_.EtcdLogEndFile()));
+  ETCDD_RETURN_IF_ERROR(base::RemoveDurably(*fs_, dir_.EtcdClusterFile()));
   return base::RemoveDurably(*fs_, dir_.VersionFile());
 }
 

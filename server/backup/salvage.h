@@ -1,12 +1,17 @@
 #pragma once
 
-// Builds a new data directory from the intact parts of a corrupt one: the readable database
-// records, and the WAL entries after them. The corrupt directory is not changed. The member keeps
-// its ids if the WAL still has them.
+// Builds a new data directory from the intact parts of a corrupt one, which is not changed.
+//
+// A WAL that holds the whole history replaces a corrupt database. Otherwise the result has the
+// readable records, and the WAL entries after them. If data may be lost, it gets a new cluster id:
+// its log no longer leads to its data, so it must continue neither the cluster nor the archive's
+// timeline. The member keeps its own id if the WAL still has it.
 //
 // No member may run on either directory. Blocks, and reads the data several times.
 
 #include <cstdint>
+#include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,17 +23,31 @@
 namespace etcdd::backup {
 
 struct SalvageReport {
-  std::vector<Finding> lost;  // empty: nothing was lost
-  uint64_t records = 0;       // revisions of keys that were saved
-  int64_t revision = 0;       // the newest of them
-  uint64_t entries = 0;       // saved WAL entries, which the first start applies
+  std::vector<Finding> lost;     // empty: nothing was lost
+  std::vector<Finding> rebuilt;  // corruption that the WAL has made up for
+  uint64_t records = 0;          // revisions of keys that were saved
+  int64_t revision = 0;          // the newest of them
+  uint64_t entries = 0;          // saved WAL entries
   // The cluster had, or may have had, other members: the first start needs --force-new-cluster.
   bool had_others = false;
+
+  // False if no finding in `lost` hides data. The fields below are set only if it is true
+  // (salvage_loss.h).
+  bool is_lossy = false;
+  std::set<std::string> doubtful_keys;
+  std::string doubtful_keys_file;  // empty if there are none
+  bool has_auth = false;
+  std::string root_password_file;  // empty: the users were kept
+  std::vector<std::string> removed_users;
 };
+
+// Sees the report before `to` becomes usable. An error removes the new files.
+using ApproveSalvage = std::function<absl::Status(const SalvageReport&)>;
 
 // `to` must be absent or empty. As with Restore, no member can start from it until it is complete.
 // FailedPrecondition: a directory is in use. ResourceExhausted: there is too little disk space.
 absl::StatusOr<SalvageReport> Salvage(const Offline& offline, const server::DataDir& from,
-                                      const server::DataDir& to);
+                                      const server::DataDir& to,
+                                      const ApproveSalvage& approve = nullptr);
 
 }  // namespace etcdd::backup

@@ -11,6 +11,7 @@
 #include "server/backup/objects/store_url.h"
 #include "server/backup/replay/read_chain.h"
 #include "server/backup/replay/verify.h"
+#include "server/base/disk/directories.h"
 #include "server/base/disk/disk_budget.h"
 #include "server/base/disk/volume.h"
 #include "server/base/log.h"
@@ -94,9 +95,12 @@ void DaemonBackup::Start(MemberRun* run) {
       archive::ReadLocalRecord(*parts_.fs, dir.SnapDir())};
   server_ = run->server();
   overview_ = &run->server()->overview();
+  // What a kill leaves beside `member` would stop a restore script that deletes only `member`.
+  const std::string home =
+      base::IsVolume(*scratch_fs_, dir.MemberDir()) ? dir.root() : dir.MemberDir();
   // Members may share --backup-scratch-dir, and the proof removes its own directory whole.
   scratch_dir_ = config.backup.scratch_dir.empty()
-                     ? base::JoinPath(dir.root(), kBackupScratchName)
+                     ? base::JoinPath(home, kBackupScratchName)
                      : base::JoinPath(config.backup.scratch_dir,
                                       absl::StrCat(kBackupScratchName, "-",
                                                    base::LogId(server_->identity().member_id)));
@@ -105,7 +109,12 @@ void DaemonBackup::Start(MemberRun* run) {
   chores_ = NewPatientStrand("etcdd-archive");
   checks_ = NewPatientStrand("etcdd-dry-run");
   bulk_ = NewPatientStrand("etcdd-proof", kMostPatientNice);
-  bulk_->Post([this] { scratch_fs_->RemoveTree(scratch_dir_).IgnoreError(); });
+  bulk_->Post([this, of_old_release = base::JoinPath(dir.root(), kBackupScratchName)] {
+    scratch_fs_->RemoveTree(scratch_dir_).IgnoreError();
+    if (parts_.config->backup.scratch_dir.empty()) {
+      scratch_fs_->RemoveTree(of_old_release).IgnoreError();
+    }
+  });
   source_.emplace(server_, archive::WalFiles{parts_.fs, dir.WalDir(), shipping_.get()},
                   absl::bind_front(&MemberRun::KeepWalFrom, run));
   archiver_.emplace(

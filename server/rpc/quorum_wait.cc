@@ -27,9 +27,10 @@ bool AwaitsEvents(const Method& method) {
 
 bool IsKeepAlive(const Method& method) { return method.path.ends_with("/LeaseKeepAlive"); }
 
-// An operator needs these to learn why there is no quorum, and from which member to recover.
+// An operator needs these to learn why there is no quorum, and to recover from a member.
 bool ShowsMember(const Method& method) {
   return method.path == "/etcdserverpb.Maintenance/Status" ||
+         method.path == "/etcdserverpb.Maintenance/Snapshot" ||
          method.path == "/etcdserverpb.Cluster/MemberList" ||
          method.path == "/etcdd.v1.Overview/Get";
 }

@@ -93,6 +93,22 @@ absl::StatusOr<std::optional<membership::Release>> AwaitRunningRelease(
   return std::nullopt;
 }
 
+// A backup does not name the patch, and all restored members must choose alike. The newest one
+// checks the most permissions. etcdd's own downgrade leads to 3.6, and ends with a restore.
+std::optional<membership::Release> ReleaseOfBackup(const membership::Cluster& cluster) {
+  const auto version = membership::ParseVersion(cluster.version());
+  const bool is_of_etcd = version == membership::kEtcd35 ||
+                          (version == membership::kEtcd36 && !cluster.had_downgrade());
+  if (!is_of_etcd || cluster.feature_level() > 0) return std::nullopt;
+  const membership::Release release = membership::NewestRelease(*version);
+  ETCDD_LOG(
+      kInfo,
+      "the restored cluster keeps its version, so that etcd can join it; to raise it, run "
+      "etcddutl migrate-cluster --finish",
+      {{"cluster-version", cluster.version()}, {"as-etcd", membership::ReleaseText(release)}});
+  return release;
+}
+
 // Beside etcd 3.4 a member never leads, so it must leave those rules to go on alone. Later rules
 // stay until the finish: the entries that are not in the storage yet need them.
 absl::Status LeaveEtcd34(base::FileSystem& fs, const DataDir& dir) {
@@ -112,7 +128,7 @@ bool WaitForRelease(Host& host) {
 
 absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
-    PeerScope peers, WaitForOthers wait) {
+    PeerScope peers, WaitForOthers wait, bool is_restored) {
   const DataDir dir(config.data_dir, config.wal_dir);
   const Timeouts timeouts = config.timeouts();
   const absl::StatusOr<std::string> text = ClusterRelease(fs, dir);
@@ -145,8 +161,9 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
       return absl::FailedPreconditionError(absl::StrCat(
           dir.EtcdClusterFile(), " is damaged, and no other member answers. Start one first"));
     }
-    if (running.has_value() && running->level == membership::kOwnLevel) running.reset();
   }
+  if (!running.has_value() && is_restored) running = ReleaseOfBackup(cluster);
+  if (running.has_value() && running->level == membership::kOwnLevel) running.reset();
   if (!running.has_value() && names_own_level) running = named;
   ETCDD_RETURN_IF_ERROR(
       SetClusterRelease(fs, dir, running.has_value() ? membership::ReleaseText(*running) : ""));
@@ -194,8 +211,11 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   // The peers of a member that `auto` has restored are empty, and wait for this one.
   const bool has_peers =
       member.restarted && !is_forced && !(config.IsAuto() && fs.Exists(RestoredMarkPath(dir)));
-  ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, has_peers, peers,
-                                                       [&host] { return WaitForRelease(host); }));
+  // Every leader has a later term, so a version in this storage is that of a backup.
+  const bool is_restored = member.storage->hard_state().term == 1;
+  const auto wait = [&host] { return WaitForRelease(host); };
+  ETCDD_ASSIGN_OR_RETURN(auto release,
+                         ReleaseToFollow(fs, config, cluster, has_peers, peers, wait, is_restored));
   // A note in the log would come behind all that etcd has written while this member was away.
   const bool may_meet_etcd =
       !release.has_value() && !cluster.met_etcd() && cluster.feature_level() == 0 && !is_forced;

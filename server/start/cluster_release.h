@@ -30,11 +30,12 @@ bool WaitForRelease(Host& host);
 //
 // A member that restarts asks the others, and keeps their answer, if the name is damaged, or if it
 // is missing while the cluster has an older version. In the second case it waits for an answer.
+// If nobody runs yet, a restored member keeps the version of its backup.
 // FailedPrecondition: the name is damaged and no other member answers, or they run an etcd that
 // etcdd cannot work with. Cancelled: `wait` gave up.
 absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
-    PeerScope peers, WaitForOthers wait);
+    PeerScope peers, WaitForOthers wait, bool is_restored = false);
 
 // The same for a directory of etcd that is not converted yet. FailedPrecondition also: the cluster
 // is being downgraded. `restored`: the directory was just made from a backup, whose downgrade was

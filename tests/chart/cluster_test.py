@@ -289,7 +289,7 @@ class TakeoverTest(ReleaseTest):
             if values.get("auth", {}).get("token", {}).get("enabled", True):
                 self.assertEqual(self.find("Secret", name)["data"], secret["data"])
         for pod in self.pods:
-            self.assertTrue((self.volume(f"data-{pod.name}") / "data/member.etcd").is_dir())
+            self.assertTrue((self.volume(f"data-{pod.name}") / "data/member/member.etcd").is_dir())
 
     def test_bitnami(self):
         self.take_over("3.6.4", {})

@@ -48,6 +48,13 @@ std::string ReadyMemberDir(const DataDir& dir) {
 
 bool HasOwnWalDir(const DataDir& dir) { return dir.WalDir() != JoinPath(dir.MemberDir(), "wal"); }
 
+// A restore script for etcd deletes `member`, and needs the data directory empty then.
+std::string InMemberDir(base::FileSystem& fs, const DataDir& dir, const std::string& name) {
+  const std::string path = AsideDir(fs, dir, name);
+  const bool is_new_beside = path == JoinPath(dir.root(), name) && !fs.Exists(path);
+  return is_new_beside ? JoinPath(dir.MemberDir(), name) : path;
+}
+
 absl::Status CopyFile(base::FileSystem& fs, const std::string& from, const std::string& to) {
   ETCDD_ASSIGN_OR_RETURN(auto source, fs.Open(from, base::OpenMode::kRead));
   return base::CopyFile(fs, *source, to);
@@ -255,7 +262,7 @@ absl::Status CompleteTakeOver(base::FileSystem& fs, const DataDir& dir) {
   ETCDD_RETURN_IF_ERROR(server::NoteLogOfEtcd(fs, dir));
   ETCDD_RETURN_IF_ERROR(InitDataDir(fs, dir));
   const std::string kept = KeptMemberDir(fs, dir);
-  ETCDD_RETURN_IF_ERROR(RenameIfPresent(fs, AsideDir(fs, dir, kKeptDraftName), kept));
+  ETCDD_RETURN_IF_ERROR(RenameIfPresent(fs, InMemberDir(fs, dir, kKeptDraftName), kept));
   const std::string kept_snap = JoinPath(kept, "snap");
   ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, kept_snap));
   ETCDD_ASSIGN_OR_RETURN(const auto names, fs.List(dir.SnapDir()));
@@ -265,6 +272,58 @@ absl::Status CompleteTakeOver(base::FileSystem& fs, const DataDir& dir) {
         base::MoveFile(fs, JoinPath(dir.SnapDir(), name), JoinPath(kept_snap, name)));
   }
   return base::MoveFile(fs, TakenDbFile(dir), JoinPath(kept_snap, "db"));
+}
+
+// Releases up to 1.2 kept etcd's files beside `member`. With volumes they stay there, where
+// hidden_files.h looks for them.
+absl::Status MoveKeptFilesIntoMember(base::FileSystem& fs, const DataDir& dir) {
+  const std::string beside = JoinPath(dir.root(), server::kKeptMemberName);
+  if (KeptMemberDir(fs, dir) != beside || !fs.Exists(JoinPath(beside, "snap/db")) ||
+      !wal::Wal::Exists(fs, JoinPath(beside, "wal"))) {
+    return absl::OkStatus();
+  }
+  for (const std::string& top : {beside, dir.MemberDir()}) {
+    for (const std::string& path : {top, JoinPath(top, "snap"), JoinPath(top, "wal")}) {
+      if (base::IsVolume(fs, path)) return absl::OkStatus();
+    }
+  }
+  const std::string inside = JoinPath(dir.MemberDir(), server::kKeptMemberName);
+  if (const absl::Status moved = fs.Rename(beside, inside); !moved.ok()) {
+    ETCDD_LOG(kWarn, "failed to move etcd's old files; remove them before a restore with etcdutl",
+              {{"path", beside}, base::LogField(moved)});
+    return absl::OkStatus();
+  }
+  ETCDD_LOG(kInfo, "moved etcd's old files", {{"from", beside}, {"to", inside}});
+  ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.MemberDir()));
+  return fs.SyncDir(dir.root());
+}
+
+// A script may have replaced only `snap` and `wal`. The files beside them describe the former data.
+absl::Status MakeWayForRestoredFiles(base::FileSystem& fs, const DataDir& dir) {
+  if (!fs.Exists(dir.EtcdDbFile()) || !absl::IsNotFound(fs.List(dir.EtcdDbFile()).status())) {
+    return absl::OkStatus();
+  }
+  ETCDD_ASSIGN_OR_RETURN(const auto backend, server::CurrentBackendDir(fs, dir.SnapDir()));
+  // An empty mount point among the kept files shows that a volume hides newer data.
+  const std::string beside = JoinPath(dir.root(), server::kKeptMemberName);
+  const bool is_hidden =
+      fs.Exists(dir.VersionFile()) && fs.Exists(beside) && !fs.Exists(JoinPath(beside, "snap/db"));
+  if (backend.exists || is_hidden || !IsFreshlyRestored(fs, dir)) return absl::OkStatus();
+  for (const char* name :
+       {server::kEtcdClusterName, server::kEtcdLogEndName, server::kDamageNoteName,
+        server::kDirectoryIdName, server::kVersionFileName}) {
+    const std::string path = JoinPath(dir.MemberDir(), name);
+    if (fs.Exists(path)) ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs, path));
+  }
+  ETCDD_RETURN_IF_ERROR(MoveKeptFilesIntoMember(fs, dir));
+  const std::string kept = KeptMemberDir(fs, dir);
+  if (!fs.Exists(kept)) return absl::OkStatus();
+  std::string aside = kept;
+  for (int number = 1; fs.Exists(aside); ++number) {
+    aside = JoinPath(base::ParentOf(kept), absl::StrCat(server::kReplacedMemberPrefix, number));
+  }
+  ETCDD_LOG(kInfo, "moved etcd's old files", {{"from", kept}, {"to", aside}});
+  return RenameIfPresent(fs, kept, aside);
 }
 
 }  // namespace
@@ -305,7 +364,7 @@ absl::Status TakeOverEtcd(const Offline& offline, const DataDir& dir) {
         absl::StrCat("there is a database of etcd in ", dir.EtcdDbFile(), " and one of etcdd in ",
                      backend.path, ": move away the one that is not in use"));
   }
-  const std::string kept_draft = AsideDir(fs, dir, kKeptDraftName);
+  const std::string kept_draft = InMemberDir(fs, dir, kKeptDraftName);
   const std::string backend_draft = server::BackendDraftPath(base::ParentOf(backend.path), 0);
   const auto remove_drafts = [&] {
     absl::Status removed;
@@ -366,12 +425,16 @@ bool IsFreshlyRestored(base::FileSystem& fs, const DataDir& dir) {
 }
 
 std::string KeptMemberDir(base::FileSystem& fs, const DataDir& dir) {
-  return AsideDir(fs, dir, server::kKeptMemberName);
+  return InMemberDir(fs, dir, server::kKeptMemberName);
 }
 
 absl::Status FinishTakeOver(base::FileSystem& fs, const DataDir& dir) {
   const bool has_member = fs.Exists(dir.MemberDir());
-  if (!fs.Exists(has_member ? TakenDbFile(dir) : ReadyMemberDir(dir))) return absl::OkStatus();
+  if (!fs.Exists(has_member ? TakenDbFile(dir) : ReadyMemberDir(dir))) {
+    ETCDD_RETURN_IF_ERROR(MakeWayForRestoredFiles(fs, dir));
+    // Until that file exists, the place of the kept files is the only sign of a take-over.
+    return fs.Exists(dir.EtcdLogEndFile()) ? MoveKeptFilesIntoMember(fs, dir) : absl::OkStatus();
+  }
   ETCDD_LOG(kInfo, "finishing an interrupted take-over of an etcd data directory",
             {{"data-dir", dir.root()}});
   return has_member ? CompleteTakeOver(fs, dir)

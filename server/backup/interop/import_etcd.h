@@ -36,11 +36,13 @@ absl::StatusOr<membership::Cluster> ReadEtcdCluster(base::FileSystem& fs,
 // leaves it: no member of etcd has run on it yet. False when that cannot be read.
 bool IsFreshlyRestored(base::FileSystem& fs, const server::DataDir& dir);
 
-// Where TakeOverEtcd leaves a member directory for etcd: member.etcd, on the backend's volume.
+// Where TakeOverEtcd leaves a member directory for etcd: member.etcd, in `member` or on the
+// backend's volume.
 std::string KeptMemberDir(base::FileSystem& fs, const server::DataDir& dir);
 
-// Ends what a crash of TakeOverEtcd interrupted in its last step. For every start, before the data
-// directory is looked at; changes nothing otherwise.
+// Ends what a crash of TakeOverEtcd interrupted in its last step, and clears what an earlier
+// take-over has left in the way of a restore by etcd's tools. For every start, before the data
+// directory is looked at.
 absl::Status FinishTakeOver(base::FileSystem& fs, const server::DataDir& dir);
 
 }  // namespace etcdd::backup

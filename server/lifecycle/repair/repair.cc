@@ -9,10 +9,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "server/base/check.h"
 #include "server/base/disk/directories.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/shell_word.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
 #include "server/config/version.h"
@@ -55,6 +57,24 @@ server::PeerUrls OthersIn(const Config& config) {
     if (listed.name != config.name) urls.push_back(UrlTexts(listed.peer_urls));
   }
   return urls;
+}
+
+std::string FlagIfSet(const char* name, const std::string& value) {
+  return value.empty() ? "" : absl::StrCat(" --", name, " ", base::ShellWord(value));
+}
+
+// For a member that is alone, whatever --initial-cluster still lists.
+std::string HowToRestore(const Config& config) {
+  const std::vector<server::Url>& urls = config.initial_advertise_peer_urls;
+  return absl::StrCat(
+      "Restore the archive with `etcddutl backup restore ", base::ShellWord(config.backup.url),
+      FlagIfSet("key-file", config.backup.key_file), FlagIfSet("data-dir", config.data_dir),
+      FlagIfSet("wal-dir", config.wal_dir), FlagIfSet("name", config.name),
+      FlagIfSet("initial-advertise-peer-urls", absl::StrJoin(UrlTexts(urls), ",")),
+      FlagIfSet("initial-cluster", server::InitialClusterText({{config.name, urls}})),
+      " --set-aside-old-data`, and start the member. That keeps the damaged files, and prints the ",
+      "time of the last restored write; later writes were not uploaded. If the archive lacks too ",
+      "much: ");
 }
 
 class Repairer {
@@ -154,10 +174,14 @@ void Repairer::AddFormerOthers() {
 }
 
 absl::Status Repairer::Alone() const {
-  return absl::FailedPreconditionError(absl::StrCat(
-      damage_.found, ". There is no other member to copy the state from. `etcddutl check ",
-      dir_.root(), "` lists what is damaged, `etcddutl salvage ", dir_.root(),
-      " --to NEW` saves what is whole; or restore a backup"));
+  const std::string dirs = base::ShellWord(dir_.root()) + FlagIfSet("wal-dir", config_.wal_dir);
+  // A read-only archive may be that of another cluster.
+  const bool has_archive = !config_.backup.url.empty() && !config_.backup.is_read_only;
+  return absl::FailedPreconditionError(
+      absl::StrCat(damage_.found, ". There is no other member to copy the state from. ",
+                   has_archive ? HowToRestore(config_) : "", "`etcddutl check ", dirs,
+                   "` lists what is damaged, `etcddutl salvage ", dirs,
+                   " --to NEW` saves what is whole", has_archive ? "" : "; or restore a backup"));
 }
 
 absl::Status Repairer::TurnedOff() {

@@ -19,6 +19,7 @@ class EarlyReleasesPageTest(reader.PageTest):
         m.serve(f"etcdd --data-dir {DATA} --take-over-etcd-data")
         m.do("etcdctl put k new")
         m.end()
+        m.do(f"mv {DATA}/member/member.etcd {DATA}")
         m.do(f"rm {DATA}/member.etcd/wal/* && mount --bind /var/lib/disk {WAL}")
         self.follow(self.below("A volume that an earlier release left behind"), m)
         m.serve(f"etcdd --data-dir {DATA}")

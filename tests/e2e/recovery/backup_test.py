@@ -344,8 +344,7 @@ class TakeOverTest(backup_case.BackupTest):
         self.assertEqual(self.client(ours).value(b"new"), b"x")
         self.assertEqual(ours.terminate(), 0)
         os.rename(os.path.join(stock.data_dir, "member"), self.path("ours"))
-        os.rename(os.path.join(stock.data_dir, "member.etcd"),
-                  os.path.join(stock.data_dir, "member"))
+        os.rename(self.path("ours/member.etcd"), os.path.join(stock.data_dir, "member"))
         stock.start()
         self.assertEqual(self.facts(stock), expected)
 
@@ -377,7 +376,7 @@ class TakeOverTest(backup_case.BackupTest):
         ours.terminate()
         kept = self.path("kept")
         os.makedirs(kept)
-        os.rename(os.path.join(stock.data_dir, "member.etcd"), os.path.join(kept, "member"))
+        os.rename(os.path.join(stock.data_dir, "member/member.etcd"), os.path.join(kept, "member"))
         self.assertEqual(self.facts(self.stock(data_dir=kept).start()), expected)
 
 

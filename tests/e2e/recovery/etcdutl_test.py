@@ -33,6 +33,9 @@ class EtcdutlTest(backup_case.BackupTest):
         m.kill()
         export = ("snapshot", "export", m.data_dir, self.path("exported.db"))
         self.assertIn("was not stopped in order", self.utl(*export, code=1))
+        self.utl(*export, "--wal-dir", self.path("wal"))
+        restored = self.from_backup(export[-1], "restored", stock=False)
+        self.assertEqual(self.client(restored).value(b"k"), b"v")
         m.start().terminate()
         self.utl(*export)
 

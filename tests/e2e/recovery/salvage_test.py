@@ -3,6 +3,7 @@ or have no room for a copy."""
 
 import json
 import os
+import shutil
 import subprocess
 import unittest
 
@@ -69,8 +70,7 @@ class SalvageTest(ProcessesTest):
         return [os.path.join(folder, name) for folder, _, names in os.walk(m.data_dir)
                 for name in names]
 
-    def test_killed_member_with_a_damaged_table(self):
-        m = self.killed()
+    def damage_table(self, m):
         tables = [path for path in self.files(m) if path.endswith(".sst")]
         largest = max(tables, key=os.path.getsize)
         with open(largest, "r+b") as file:
@@ -79,7 +79,26 @@ class SalvageTest(ProcessesTest):
         checked = utl_json("check", m.data_dir)
         self.assertEqual(checked.returncode, 1)
         self.assertIn(os.path.basename(largest), checked.stdout)
+
+    def test_killed_member_with_a_damaged_table(self):
+        m = self.killed()
+        self.damage_table(m)
         new, report = self.salvaged(m)
+        self.assertTrue(report["complete"] and report["rebuilt"], report)
+        self.assertEqual((report["revision"], self.keys(new)), (191, 190))
+
+    def test_only_the_wal_is_left(self):
+        m = self.killed()
+        shutil.rmtree(m.backend_dir())
+        self.assertEqual(self.keys(self.salvaged(m)[0]), 190)
+
+    def test_the_wal_does_not_show_a_bumped_revision(self):
+        m = self.killed()
+        m.args += ["--force-new-cluster", "--force-new-cluster-bump-amount", "1000"]
+        m.start().terminate()
+        self.damage_table(m)
+        new, report = self.salvaged(m)
+        self.assertGreater(report["revision"], 1000)
         self.assertIn("revisions", report["lost"][-1]["lost"])
         found = self.keys(new)
         self.assertLess(found, 190)
@@ -100,6 +119,28 @@ class SalvageTest(ProcessesTest):
         new, report = self.salvaged(cluster.members[1], "--force-new-cluster")
         self.assertTrue(report["complete"] and report["forceNewCluster"], report)
         self.assertEqual(self.keys(new), 50)
+
+    def test_a_restarted_survivor_gives_a_snapshot(self):
+        cluster = self.started(2)
+        m = self.leader_of(cluster)
+        self.fill(self.clients[m], 0, 10)
+        self.clients[m].put(b"last", b"v")  # with it the log notes that the others are committed
+        for one in cluster.members:
+            one.kill()
+        exported, sent = m.scratch + "/exported", m.scratch + "/sent"
+        before = os.listdir(m.scratch)
+        run = utl_json("snapshot", "export", m.data_dir, exported)
+        self.assertCountEqual(os.listdir(m.scratch), [*before, "exported"], run.stderr)
+
+        def snapshot():
+            with api.Client(m.endpoint) as client:
+                parts = client.Snapshot(api.message("SnapshotRequest")(), timeout=20)
+                return b"".join(part.blob for part in parts)
+        m.launch()
+        with open(sent, "wb") as file:
+            file.write(self.until("a snapshot", snapshot))
+        for path, keys in (exported, [11]), (sent, [10, 11]):
+            self.assertIn(json.loads(utl_json("snapshot", "status", path).stdout)["totalKey"], keys)
 
     def test_refused_while_a_member_runs(self):
         m = self.member().start()

@@ -205,6 +205,7 @@ class VolumesTest(backup_case.BackupTest, RepairCase):
             m.kill()
             if power_failed:
                 os.truncate(m.wal_end_file(), 0)
+            shutil.move(m.data_dir + "/member/member.etcd", m.data_dir)  # as that release did
             path, kept = f"{m.data_dir}/member/{name}", f"{m.data_dir}/member.etcd/{name}"
             self.mount("--bind", shutil.move(kept, self.new_dir()), path)
             os.mkdir(kept)

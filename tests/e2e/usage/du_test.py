@@ -79,7 +79,7 @@ class DuTest(UsageCase, ProxyTest):
             archive.extractall(self.path("sample"))
         data_dir = self.path("sample/member-a")
         # It was killed, so its database lacks the newest entries.
-        self.assertIn("Start it once", self.utl("du", "--data-dir", data_dir, code=1))
+        self.assertIn("snapshot export", self.utl("du", "--data-dir", data_dir, code=1))
         self.assertEqual(self.member(data_dir=data_dir).start().terminate(), 0)
         total = self.du_offline("--data-dir", data_dir)[0]
         self.assertGreater(min(total["keys"], total["bytes"], total["history_bytes"]), 0)

@@ -277,7 +277,7 @@ class Salvager {
       loss.has_auth_records = store_.lacks_auth_records;
     }
     ETCDD_ASSIGN_OR_RETURN(report_.doubtful_keys, DoubtfulKeys(fs_, from_, *rescue_, loss));
-    ETCDD_ASSIGN_OR_RETURN(SalvagedAuth access, CloseAccess(fs_, from_, loss, backend));
+    ETCDD_ASSIGN_OR_RETURN(SalvagedAuth access, CloseAccess(fs_, from_, *rescue_, loss, backend));
     report_.has_auth = access.is_enabled;
     report_.removed_users = std::move(access.removed_users);
     root_password_ = std::move(access.root_password);

@@ -2,8 +2,7 @@
 
 #include <openssl/rand.h>
 
-#include <algorithm>
-#include <array>
+#include <functional>
 #include <memory>
 #include <string_view>
 
@@ -38,52 +37,84 @@ void VisitRequests(base::FileSystem& fs, const server::DataDir& dir,
   });
 }
 
-// Of a range, this has only the first key.
-std::vector<std::string> KeysWrittenBy(const apply::InternalRequest& request) {
+// A deletion gives the first key of its range, and no value.
+void VisitWrites(const apply::InternalRequest& request,
+                 absl::FunctionRef<void(std::string_view key, std::string_view value)> visit) {
   using enum apply::RequestKind;
-  std::vector<std::string> keys;
   if (request.kind == kPut || request.kind == kDeleteRange) {
-    keys.emplace_back(apply::BytesField(request.body, 1));
+    visit(apply::BytesField(request.body, 1),
+          request.kind == kPut ? apply::BytesField(request.body, 2) : std::string_view());
   } else if (etcdserverpb::TxnRequest txn;
              request.kind == kTxn && txn.ParseFromString(std::string(request.body))) {
-    apply::AnyOp(txn, [&keys](const etcdserverpb::RequestOp& op) {
-      if (op.has_request_put()) keys.push_back(op.request_put().key());
-      if (op.has_request_delete_range()) keys.push_back(op.request_delete_range().key());
+    apply::AnyOp(txn, [&visit](const etcdserverpb::RequestOp& op) {
+      if (op.has_request_put()) visit(op.request_put().key(), op.request_put().value());
+      if (op.has_request_delete_range()) visit(op.request_delete_range().key(), {});
       return false;
     });
   }
-  return keys;
 }
 
-// A grant can replace a wider permission for the same range.
-bool MayRestrictAccess(apply::RequestKind kind) {
-  using enum apply::AuthRequestKind;
-  constexpr std::array kKinds = {
-      kEnable,     kUserDelete,          kUserChangePassword,  kUserRevokeRole,
-      kRoleDelete, kRoleGrantPermission, kRoleRevokePermission};
-  return std::ranges::count(kKinds, kind, apply::ToRequestKind) > 0;
+size_t HashOfPair(std::string_view key, std::string_view value) {
+  const std::hash<std::string_view> hash;
+  return 31 * hash(key) + hash(value);
 }
 
-bool MayHaveOpenedAccess(base::FileSystem& fs, const server::DataDir& dir, const Loss& loss,
-                         const auth::AuthStore& saved) {
+// An entry whose kind is not known may be a damaged one of any kind.
+bool MayChangeAccess(const wal::EntryView& entry) {
+  using enum apply::RequestKind;
+  if (entry.type != static_cast<int32_t>(raft::EntryType::kNormal) || entry.data.empty()) {
+    return false;
+  }
+  const auto kind = apply::ParseInternalRequest(entry.data).value_or(apply::InternalRequest()).kind;
+  return !(kind >= kV2 && kind <= kLeaseCheckpoint) &&
+         !(kind >= kClusterVersionSet && kind <= kDowngradeInfoSet) &&
+         kind != ToRequestKind(apply::AuthRequestKind::kAuthenticate);
+}
+
+bool MayLackChangeOfAccess(base::FileSystem& fs, const server::DataDir& dir, uint64_t applied) {
   const auto synced = wal::ReadSyncedEnd(fs, dir.WalEndFile()).value_or(std::nullopt);
-  bool lacks_entries = !synced.has_value() || synced->last_index > loss.applied_index;
-  bool lacks_restriction = false;
-  bool had_users = saved.enabled() || !saved.UserList().empty();
-  bool had_writes = false;
-  VisitRequests(fs, dir, [&](uint64_t index, const apply::InternalRequest& request) {
-    const bool restricts = MayRestrictAccess(request.kind);
-    const bool logs_in = request.kind == ToRequestKind(apply::AuthRequestKind::kAuthenticate);
-    const bool writes = !KeysWrittenBy(request).empty();
-    lacks_entries |= index > loss.applied_index;
-    lacks_restriction |= index > loss.applied_index && restricts;
-    // Members call themselves root for their own requests.
-    had_users |= restricts || logs_in || (writes && !request.username.empty());
-    had_writes |= writes;
+  uint64_t next = applied + 1;
+  bool changes = false;
+  VisitUncheckedEntries(fs, dir, [&](const wal::EntryView& entry) {
+    if (entry.index <= applied) return;
+    changes |= entry.index > next || MayChangeAccess(entry);
+    next = entry.index + 1;
   });
-  // Without the records, only writes that nobody has signed show that authentication was off.
-  if (loss.has_auth_records) return had_users || !had_writes;
-  return lacks_restriction || (lacks_entries && had_users && !saved.enabled());
+  return changes || !synced.has_value() || synced->last_index >= next;
+}
+
+// The WAL also has the puts that were refused, so only a record shows that one was allowed.
+absl::StatusOr<bool> HasStoredPut(const mvcc::View& readable, const std::set<size_t>& puts) {
+  bool found = false;
+  ETCDD_RETURN_IF_ERROR(
+      readable.Scan(mvcc::Bucket::kKey, {}, {}, [&](std::string_view, std::string_view record) {
+        const auto fields = mvcc::DecodeRecord(record);
+        found = fields && puts.contains(HashOfPair(fields->key, fields->value));
+        return !found;
+      }));
+  return found;
+}
+
+absl::StatusOr<bool> MayHaveOpenedAccess(base::FileSystem& fs, const server::DataDir& dir,
+                                         const mvcc::View& readable, const Loss& loss,
+                                         const auth::AuthStore& saved) {
+  using enum apply::AuthRequestKind;
+  bool had_users = saved.enabled() || !saved.UserList().empty();
+  std::set<size_t> puts;
+  VisitRequests(fs, dir, [&](uint64_t /*index*/, const apply::InternalRequest& request) {
+    for (const auto kind : {kUserAdd, kEnable, kAuthenticate}) {
+      had_users |= request.kind == ToRequestKind(kind);
+    }
+    // Only writes count, because members call themselves root for their own requests.
+    VisitWrites(request, [&](std::string_view key, std::string_view value) {
+      had_users |= !request.username.empty();
+      if (loss.has_auth_records && !value.empty()) puts.insert(HashOfPair(key, value));
+    });
+  });
+  if (had_users) return loss.has_auth_records || MayLackChangeOfAccess(fs, dir, loss.applied_index);
+  if (!loss.has_auth_records) return false;
+  ETCDD_ASSIGN_OR_RETURN(const bool was_off, HasStoredPut(readable, puts));
+  return !was_off;
 }
 
 absl::StatusOr<std::string> SecretBytes(size_t count) {
@@ -105,8 +136,9 @@ absl::StatusOr<std::set<std::string>> DoubtfulKeys(base::FileSystem& fs,
   const uint64_t last_sure = loss.has_records ? loss.stored_index : loss.applied_index;
   VisitRequests(fs, damaged, [&](uint64_t index, const apply::InternalRequest& request) {
     if (index <= last_sure && loss.last_revision == 0) return;
-    const std::vector<std::string> written = KeysWrittenBy(request);
-    (index > last_sure ? written_later : keys).insert(written.begin(), written.end());
+    VisitWrites(request, [&](std::string_view key, std::string_view /*value*/) {
+      (index > last_sure ? written_later : keys).emplace(key);
+    });
   });
   const auto take = [&](std::string_view name, std::string_view record) {
     const auto decoded = mvcc::DecodeRevision(name);
@@ -126,14 +158,17 @@ absl::StatusOr<std::set<std::string>> DoubtfulKeys(base::FileSystem& fs,
 }
 
 absl::StatusOr<SalvagedAuth> CloseAccess(base::FileSystem& fs, const server::DataDir& damaged,
-                                         const Loss& loss, mvcc::Backend& saved) {
+                                         const mvcc::View& readable, const Loss& loss,
+                                         mvcc::Backend& saved) {
   const base::QuietThread quiet;
   auth::NoTokens tokens;
   auth::AuthStore users(&tokens);
   ETCDD_RETURN_IF_ERROR(users.Restore(*saved.NewView()));
   SalvagedAuth result;
   result.is_enabled = users.enabled();
-  if (!MayHaveOpenedAccess(fs, damaged, loss, users)) return result;
+  ETCDD_ASSIGN_OR_RETURN(const bool is_open,
+                         MayHaveOpenedAccess(fs, damaged, readable, loss, users));
+  if (!is_open) return result;
 
   ETCDD_ASSIGN_OR_RETURN(const std::string secret, SecretBytes(kRootPasswordBytes));
   ETCDD_ASSIGN_OR_RETURN(const std::string salt, SecretBytes(auth::kSaltBytes));

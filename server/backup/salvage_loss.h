@@ -38,6 +38,7 @@ struct SalvagedAuth {
 // If the files suggest that, this enables authentication in `saved`, and replaces all users with a
 // root that has a new password.
 absl::StatusOr<SalvagedAuth> CloseAccess(base::FileSystem& fs, const server::DataDir& damaged,
-                                         const Loss& loss, mvcc::Backend& saved);
+                                         const mvcc::View& readable, const Loss& loss,
+                                         mvcc::Backend& saved);
 
 }  // namespace etcdd::backup

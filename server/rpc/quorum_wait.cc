@@ -27,10 +27,9 @@ bool AwaitsEvents(const Method& method) {
 
 bool IsKeepAlive(const Method& method) { return method.path.ends_with("/LeaseKeepAlive"); }
 
-// An operator needs these to learn why there is no quorum, and to recover from a member.
+// An operator needs these to learn why there is no quorum, and from which member to recover.
 bool ShowsMember(const Method& method) {
   return method.path == "/etcdserverpb.Maintenance/Status" ||
-         method.path == "/etcdserverpb.Maintenance/Snapshot" ||
          method.path == "/etcdserverpb.Cluster/MemberList" ||
          method.path == "/etcdd.v1.Overview/Get";
 }
@@ -61,6 +60,11 @@ bool QuorumWait::Has(Need need) const {
 std::optional<QuorumWait::Need> QuorumWait::Lacks(const Method& method) const {
   switch (serving_.obstacle()) {
     case Obstacle::kStarting:
+      // A survivor's data may be all that is left. Without a version, a member has no data yet, and
+      // its snapshot must not replace a good one.
+      if (method.path.ends_with("/Snapshot") && !server_->cluster().version().empty()) {
+        return Need::kOwnLog;
+      }
       return ShowsMember(method) ? Need::kOwnLog : Need::kReady;
     case Obstacle::kNoLeader:
       if (IsKeepAlive(method)) return Need::kCluster;

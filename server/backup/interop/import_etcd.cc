@@ -326,6 +326,17 @@ absl::Status MakeWayForRestoredFiles(base::FileSystem& fs, const DataDir& dir) {
   return RenameIfPresent(fs, kept, aside);
 }
 
+// The operator may also want a member without data, so this is no error.
+void WarnOfBlockedRestore(base::FileSystem& fs, const DataDir& dir) {
+  for (const std::string& name : fs.List(dir.root()).value_or(std::vector<std::string>())) {
+    if (!name.starts_with("member.")) continue;
+    ETCDD_LOG(kWarn,
+              "this member has no data, but old data is set aside here; if etcdutl has refused to "
+              "restore into this directory, move the old data out and restore again",
+              {{"path", JoinPath(dir.root(), name)}});
+  }
+}
+
 }  // namespace
 
 absl::Status ImportEtcd(const Offline& offline, const DataDir& from, const DataDir& to) {
@@ -431,6 +442,7 @@ std::string KeptMemberDir(base::FileSystem& fs, const DataDir& dir) {
 absl::Status FinishTakeOver(base::FileSystem& fs, const DataDir& dir) {
   const bool has_member = fs.Exists(dir.MemberDir());
   if (!fs.Exists(has_member ? TakenDbFile(dir) : ReadyMemberDir(dir))) {
+    if (!has_member) WarnOfBlockedRestore(fs, dir);
     ETCDD_RETURN_IF_ERROR(MakeWayForRestoredFiles(fs, dir));
     // Until that file exists, the place of the kept files is the only sign of a take-over.
     return fs.Exists(dir.EtcdLogEndFile()) ? MoveKeptFilesIntoMember(fs, dir) : absl::OkStatus();

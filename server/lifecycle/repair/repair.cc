@@ -72,9 +72,10 @@ std::string HowToRestore(const Config& config) {
       FlagIfSet("wal-dir", config.wal_dir), FlagIfSet("name", config.name),
       FlagIfSet("initial-advertise-peer-urls", absl::StrJoin(UrlTexts(urls), ",")),
       FlagIfSet("initial-cluster", server::InitialClusterText({{config.name, urls}})),
-      " --set-aside-old-data`, and start the member. That keeps the damaged files, and prints the ",
-      "time of the last restored write; later writes were not uploaded. If the archive lacks too ",
-      "much: ");
+      " --set-aside-old-data`",
+      config.backup.url.starts_with("s3:") ? " and the member's AWS_* variables or --env-file" : "",
+      ", and start the member. That keeps the damaged files, and prints the time of the last ",
+      "restored write; later writes were not uploaded. If the archive lacks too much: ");
 }
 
 class Repairer {

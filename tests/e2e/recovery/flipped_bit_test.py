@@ -179,6 +179,14 @@ class FlippedBitTest(ArchiveTest):
         flip(segment, segment.read_bytes().index(b"key20"))
         self.check(m, self.follow_advice(m)[1])
 
+    def test_a_lost_entry_had_deleted_a_user(self):
+        m = self.lived("--snapshot-count", "10000", restored=True)
+        m.kill()
+        segment = pathlib.Path(m.wal_segments()[0])
+        with open(segment, "r+b") as file:
+            os.pwrite(file.fileno(), bytes(40), file.read().index(b"\x03ben") - 36)
+        self.check(m, self.follow_advice(m)[1])
+
     def test_a_lossy_result_displaces_no_backup(self):
         m = self.lived("--backup-url", self.url, restored=True)
         m.terminate()

@@ -62,9 +62,8 @@ size_t HashOfPair(std::string_view key, std::string_view value) {
 // An entry whose kind is not known may be a damaged one of any kind.
 bool MayChangeAccess(const wal::EntryView& entry) {
   using enum apply::RequestKind;
-  if (entry.type != static_cast<int32_t>(raft::EntryType::kNormal) || entry.data.empty()) {
-    return false;
-  }
+  if (entry.type != static_cast<int32_t>(raft::EntryType::kNormal)) return true;
+  if (entry.data.empty()) return false;
   const auto kind = apply::ParseInternalRequest(entry.data).value_or(apply::InternalRequest()).kind;
   return !(kind >= kV2 && kind <= kLeaseCheckpoint) &&
          !(kind >= kClusterVersionSet && kind <= kDowngradeInfoSet) &&

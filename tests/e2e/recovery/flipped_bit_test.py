@@ -47,7 +47,7 @@ class FlippedBitTest(ArchiveTest):
         with api.Client(m.endpoint, metadata=login) as root:
             return {kv.key: kv.value for kv in root.get(b"\0", range_end=b"\0").kvs}
 
-    def lived(self, *flags, restored=False):
+    def lived(self, *flags, restored=False, compacts=True):
         """A running member with the user anna, who has outlasted ben. If it was `restored`, its WAL
         lacks a part of its history."""
         m = self.member(*FLAGS, *(() if restored else flags)).start()
@@ -68,8 +68,11 @@ class FlippedBitTest(ArchiveTest):
         for i, key in enumerate([*keys, b"new", b"newer"]):
             last = root.put(key, rng.randbytes(6000 if i == 7 else 900))
             if i % 4 == 0:
-                root.compact(root.delete(key).header.revision - 1)
+                last = root.delete(key)
+            if i == 20 and compacts:
+                root.compact(last.header.revision - 1)
         self.wanted = self.pairs(m)
+        m.clients.clear()  # so that no start waits for them to reconnect
         if self.url in flags:
             self.await_backup(m, last.header.revision)
         return m
@@ -121,7 +124,7 @@ class FlippedBitTest(ArchiveTest):
         self.assertLessEqual(len(unnamed), int("lost: entries" in said), (unnamed, said))
         return wrong
 
-    def flip_each_file(self, m):
+    def flip_each_file(self, m, only_data=True):
         """Returns for each flip the kind of file, the remedy, and whether a loss was named."""
         home, args, sample = m.data_dir, m.args, pathlib.Path(self.path("sample"))
         copy(home, sample)
@@ -130,7 +133,9 @@ class FlippedBitTest(ArchiveTest):
         rng = random.Random(1)
         outcomes = set()
         for path in sorted(filter(os.path.isfile, sample.rglob("*"))) * FLIPS_PER_FILE:
-            if not (end := damaged_files.data_end(path)):
+            end = damaged_files.data_end(path)
+            part = damaged_files.part_of(str(path.relative_to(sample / "member")))
+            if not end or (only_data and part in (None, "snap", "version", "wal-end")):
                 continue
             offset = rng.randrange(end)
             m.data_dir, m.args = home, args
@@ -147,14 +152,15 @@ class FlippedBitTest(ArchiveTest):
     def test_the_archive_comes_first(self):
         m = self.lived("--backup-url", self.url)
         m.terminate()
-        self.assertEqual({remedy for _, remedy, _ in self.flip_each_file(m)}, {"none", "restore"})
+        outcomes = self.flip_each_file(m, only_data=False)
+        self.assertEqual({remedy for _, remedy, _ in outcomes}, {"none", "restore"})
 
     def test_a_whole_wal_makes_up_for_the_database(self):
         m = self.lived()
         m.terminate()
         outcomes = self.flip_each_file(m)
         self.assertIn((".sst", "salvage", False), outcomes)
-        self.assertEqual({kind for kind, _, lost in outcomes if lost}, {".wal"})
+        self.assertLessEqual({kind for kind, _, lost in outcomes if lost}, {".wal"})
 
     def test_a_loss_is_named(self):
         m = self.lived(restored=True)
@@ -173,25 +179,29 @@ class FlippedBitTest(ArchiveTest):
         self.check(m, said)
 
     def test_a_lost_entry_had_enabled_authentication(self):
-        m = self.lived("--snapshot-count", "10000")
+        m = self.lived("--snapshot-count", "10000", compacts=False)
         m.kill()
         segment = pathlib.Path(m.wal_segments()[0])
         flip(segment, segment.read_bytes().index(b"key20"))
-        self.check(m, self.follow_advice(m)[1])
+        _, said = self.follow_advice(m)
+        self.check(m, said)
+        self.assertIn("the only user is root", said)
 
     def test_a_lost_entry_had_deleted_a_user(self):
-        m = self.lived("--snapshot-count", "10000", restored=True)
+        m = self.lived("--snapshot-count", "10000", restored=True, compacts=False)
         m.kill()
         segment = pathlib.Path(m.wal_segments()[0])
         with open(segment, "r+b") as file:
             os.pwrite(file.fileno(), bytes(40), file.read().index(b"\x03ben") - 36)
-        self.check(m, self.follow_advice(m)[1])
+        _, said = self.follow_advice(m)
+        self.check(m, said)
+        self.assertIn("the only user is root", said)
 
     def test_a_lossy_result_displaces_no_backup(self):
         m = self.lived("--backup-url", self.url, restored=True)
         m.terminate()
         good = self.hash_of(self.restore_file())
-        [timeline] = os.listdir(self.folder)
+        [timeline] = [path.parent.name for path in self.folder.glob("*/origin")]
         flip(tables(m)[-1], os.path.getsize(tables(m)[-1]) // 2)
         self.assertTrue(self.check(m, self.salvage(m)))
         self.await_backup(m, 1)

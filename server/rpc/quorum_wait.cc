@@ -60,6 +60,11 @@ bool QuorumWait::Has(Need need) const {
 std::optional<QuorumWait::Need> QuorumWait::Lacks(const Method& method) const {
   switch (serving_.obstacle()) {
     case Obstacle::kStarting:
+      // A survivor's data may be all that is left. Without a version, a member has no data yet, and
+      // its snapshot must not replace a good one.
+      if (method.path.ends_with("/Snapshot") && !server_->cluster().version().empty()) {
+        return Need::kOwnLog;
+      }
       return ShowsMember(method) ? Need::kOwnLog : Need::kReady;
     case Obstacle::kNoLeader:
       if (IsKeepAlive(method)) return Need::kCluster;

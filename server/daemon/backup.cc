@@ -190,6 +190,7 @@ archive::Options DaemonBackup::MakeOptions(const MemberRun& run) const {
   options.ship_interval = config.upload_interval;
   options.backlog_bytes_max = config.backlog_bytes_max;
   options.is_encrypted = !config.key_file.empty();
+  options.dry_run_log_bytes_max = 64 << 10;
   options.forced_new_cluster = run.has_failed_over();
   options.restore_timeline = config.restore_timeline;
   options.earlier_run = {source_->last_log_index(), server_->raft_term(), log_written_};

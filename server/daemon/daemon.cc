@@ -32,9 +32,13 @@
 #include "server/daemon/directory_watch.h"
 #include "server/daemon/disk_space.h"
 #include "server/daemon/health/backup_report.h"
+#include "server/daemon/health/dial_check.h"
 #include "server/daemon/health/disk_loss.h"
+#include "server/daemon/health/recent_events.h"
+#include "server/daemon/health/restart_record.h"
 #include "server/daemon/health/settings_report.h"
 #include "server/daemon/health/settings_watch.h"
+#include "server/daemon/health/storage_report.h"
 #include "server/daemon/host.h"
 #include "server/daemon/memory.h"
 #include "server/daemon/missing_mount.h"
@@ -117,9 +121,13 @@ class Daemon {
 
   RunEnd Run() {
     if (const absl::Status opened = Open(); !opened.ok()) return EndFailedStart(opened);
+    restarts_.RecordStart(clock_.Wall());
     Serve();
     // The watch may not have seen a loss yet. Close writes, and a failure would lead to a repair.
     StopIfLost(held_->Check(), &stop_signal_);
+    if (stop_signal_ != kDirectoryLost && (failure_.ok() || IsRestart(failure_))) {
+      restarts_.RecordPlannedStop();
+    }
     Close();
     return {failure_, run_->damage()};
   }
@@ -264,7 +272,11 @@ class Daemon {
                                  [this](base::Conditions* out) { Report(out); },
                                  config_.auto_compaction_period > absl::ZeroDuration() ||
                                      config_.auto_compaction_revisions > 0,
-                                 [this] { backup_.CheckAgain(); }});
+                                 [this] {
+                                   backup_.CheckAgain();
+                                   dials_.CheckAgain();
+                                 },
+                                 [this](ConditionList* all) { AddWalRemedies(dir_, all); }});
     AddFeatureGauges(config_.features, &metrics_);
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(server_, &metrics_);
@@ -277,6 +289,12 @@ class Daemon {
     vitals->set_memory_bytes(AnonymousBytes(*fs_));
     vitals->set_memory_limit_bytes(memory_.budget().limit_bytes);
     vitals->set_run_id(run_id_);
+    events_.Update({clock_.Monotonic(), counts_.leader_changes.value(), server_->raft_term(),
+                    server_->overview().disk_stalls()});
+    *vitals->mutable_last_hour() = events_.Sum();
+    restarts_.AddCounts(clock_.Wall(), vitals->mutable_last_hour());
+    *vitals->mutable_key_history() = MeasureKeyHistory(server_->store());
+    dials_.AddVitals(server_->cluster(), vitals);
     const SettingsFiles& files = settings_watch_.Latest();
     vitals->set_settings_time_ms(absl::ToUnixMillis(settings_watch_.read_at()));
     AddSettings(config_, files, *server_, vitals);
@@ -302,6 +320,8 @@ class Daemon {
     host_.Report(out);
     run_->Report(out);
     disk_loss_.Report(out);
+    restarts_.Report(clock_.Wall(), out);
+    events_.Report(out);
     ReportSettings(config_, settings_watch_.Latest(), *server_, out);
     clients_.Report(out);
     audit_log_.Report(out);
@@ -438,6 +458,10 @@ class Daemon {
   DaemonHost host_{
       {fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_, &probes_, io_threads_.get()}};
   DiskLossForecast disk_loss_{&config_, host_.peer_client(), &clock_};
+  DialCheck dials_{[this](uint64_t id) { return host_.NewPeerClient(id); }, &clock_,
+                   config_.timeouts().Dial()};
+  RestartRecord restarts_{fs_.get(), dir_.LockFile()};
+  RecentEvents events_{&counts_.wal_sync_seconds, clock_.Monotonic()};
   SettingsWatch settings_watch_{&config_, &clock_, &loop_};
   DiskSpace wal_space_{&loop_, dir_.WalDir()};
   DiskSpace data_space_{&loop_, dir_.SnapDir()};

@@ -181,6 +181,12 @@ void DaemonHost::Serve(EtcdServer* server) {
   transport_->Start(&server->events());
 }
 
+std::unique_ptr<PeerClient> DaemonHost::NewPeerClient(uint64_t member_id) {
+  auto client = std::make_unique<transport::HttpPeerClient>(&dialer_);
+  client->Identify(client_.IdentityFor(member_id));
+  return client;
+}
+
 void DaemonHost::Report(base::Conditions* out) {
   if (listen_tls_ != nullptr) listen_tls_->Report(clock().Wall(), out);
   dial_tls_->Report(clock().Wall(), out);

@@ -85,6 +85,8 @@ class DaemonHost final : public Host {
 
   // Serves the others from now on, in place of Receive. `server` lives until Disconnect.
   void Serve(EtcdServer* server);
+  // Returns a client for one member that shares no connection. It must not outlive this object.
+  std::unique_ptr<PeerClient> NewPeerClient(uint64_t member_id);
   // The conditions of the peers' certificates. Requires: Listen has succeeded.
   void Report(base::Conditions* out);
   // The first half of Disconnect.

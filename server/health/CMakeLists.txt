@@ -1,5 +1,5 @@
 etcdd_library(
   NAME etcdd_health
-  SOURCES condition_texts.cc diagnosis.cc answers.cc facts.cc summary.cc
-  HEADERS condition_texts.h diagnosis.h answers.h facts.h summary.h
+  SOURCES condition_texts.cc diagnosis.cc answers.cc facts.cc summary.cc remedies.cc
+  HEADERS condition_texts.h diagnosis.h answers.h facts.h summary.h remedies.h
   DEPENDS absl::strings absl::time etcdd_base etcdd_proto)

@@ -70,9 +70,9 @@ v1::Answer AnswerRejoin(const v1::OverviewResponse& overview) {
     });
     return answer == v1::Rejoin::NO ? No(reasons) : NotChecked(reasons);
   }
-  return Yes(absl::StrCat(
-      "all ", overview.members_size(),
-      " members passed a dry run of an empty start, and each has a peer that would admit it"));
+  return Yes(absl::StrCat("all ", overview.members_size(),
+                          " members passed a dry run of an empty start and opened new connections "
+                          "to their peers, and each has a peer that would admit it"));
 }
 
 // The member that uploads also knows which files are corrupt. Null: no dry run has passed.
@@ -127,7 +127,8 @@ v1::Answer AnswerRestore(const v1::OverviewResponse& overview, const v1::BackupV
       "a dry run on ", absl::StrJoin(checked, ", "), " found the files at ",
       UtcText(dry_run->check_time()), ", and a restore test passed at ", UtcText(tested_at),
       ". Inside the period, a time near a restart, an outage or a clock step may be refused; "
-      "--revision works there"));
+      "--revision works there. Keep the settings and any key file off the members; that was not "
+      "checked"));
 }
 
 // Earlier releases send only seconds.

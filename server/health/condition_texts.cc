@@ -7,6 +7,17 @@ namespace etcdd::server {
 
 absl::Span<const ConditionText> ConditionTexts() {
   using enum ConditionText::Severity;
+  static constexpr std::string_view kRenew =
+      "Replace the file; the member needs no restart. If etcddutl init has made the cluster, run "
+      "`etcddutl init renew` on your workstation, and then the commands that it prints. Otherwise "
+      "see docs/security.md, \"Renewal\".";
+  static constexpr std::string_view kFasterDisk =
+      "Stop other work on that disk, or give the WAL a faster disk of its own (docs/operations.md, "
+      "\"A slow disk\").";
+  static constexpr std::string_view kFreeMemory =
+      "Raise the memory limit (docs/memory.md), or free what takes the most. For keys, stop the "
+      "client that adds them, find their prefix with `etcddutl du --depth 3`, and delete them with "
+      "`etcdctl del --prefix PREFIX`. Then run doctor again: it prints how to compact.";
   // Scripts and alerts use the names, so they never change.
   static constexpr auto kTexts = std::to_array<ConditionText>({
       {"corruption_alarm", kCritical,
@@ -14,8 +25,7 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Stop the member, and keep a copy of its data directory. Replace the member "
        "(docs/damage.md), then run `etcdctl alarm disarm`."},
       {"certificate_expired", kCritical,
-       "A certificate is not valid at this time, so new TLS connections fail.",
-       "Replace the file; the member needs no restart (docs/security.md, \"Renewal\")."},
+       "A certificate is not valid at this time, so new TLS connections fail.", kRenew},
       {"disk_stalled", kCritical, "The disk does not answer, so requests through this member fail.",
        "Repair the disk, or stop the member (docs/operations.md, \"A slow disk\")."},
       {"disk_full", kCritical, "The disk is full, so the member refuses puts.",
@@ -25,17 +35,17 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Make room for --audit-log-path, or repair its disk (docs/audit.md)."},
       {"key_memory_full", kCritical,
        "The member's memory is full, so it refuses new leases first, and then new keys.",
-       "Raise the memory limit (docs/memory.md). Or free what takes the most: revoke leases, "
-       "delete keys and compact, or delete users and roles."},
+       kFreeMemory},
       {"nospace_alarm", kCritical,
        "The alarm NOSPACE is in force, so the cluster refuses new data.",
-       "If a member reports disk_full, free space on its disk. Otherwise raise "
-       "--quota-backend-bytes, or delete keys and compact. Then run `etcdctl defrag --cluster "
-       "--command-timeout 10m` and `etcdctl alarm disarm` (docs/operations.md, \"A full "
-       "database\")."},
+       "If a disk or the memory is full, fix that first. Otherwise raise --quota-backend-bytes, or "
+       "delete keys and compact. The alarm then ends by itself; if it stays, run `etcdctl alarm "
+       "disarm` (docs/operations.md, \"A full database\")."},
       {"two_clusters", kCritical, "Two clusters run, so clients may see different data.",
-       "Check --endpoints. Stop all members of the wrong cluster, and move their data directories "
-       "away. Keep those: they may hold writes that the other cluster lacks."},
+       "Check --endpoints. Stop all members of the wrong cluster with `systemctl stop etcdd`. On "
+       "each of them, run `etcddutl set-aside --env-file /etc/default/etcdd`. That keeps its data, "
+       "which may hold writes that the other cluster lacks. With auto membership, `systemctl start "
+       "etcdd` then joins the other cluster; otherwise see docs/membership.md."},
       {"other_cluster", kCritical,
        "The member is alone in its cluster, and a member of its --initial-cluster runs in another.",
        "Correct --initial-cluster if it is wrong. If the member's data is left over, stop it and "
@@ -44,23 +54,30 @@ absl::Span<const ConditionText> ConditionTexts() {
        "The standby holds other data than the voters, so it refuses requests.",
        "Do not fail over to it. Stop it, move its data directory away, and start it again."},
       {"member_unreachable", kWarning, "The member does not answer.",
-       "Start it, or check its network. If it waits, do what the detail says. If its data is lost, "
-       "replace it; that needs a quorum (docs/membership.md)."},
+       "Start it with `systemctl start --no-block etcdd` on its machine, or check its network. If "
+       "it waits, do what the detail says. If its data is lost, the others need a quorum to "
+       "replace it. With auto membership, the start is enough for that, also on a new machine with "
+       "the same address and settings; otherwise see docs/membership.md."},
       {"endpoint_unreachable", kWarning, "An endpoint does not serve clients.",
        "If its member waits, its /readyz tells why. Otherwise check its member, its network and "
        "its certificate, or remove it from --endpoints."},
       {"peer_link_down", kWarning, "The member cannot reach another one that runs.",
        "Check the network, names and peer certificates between the two."},
+      {"peer_connect_fails", kWarning,
+       "Other members cannot open new connections to this one, so a restart may cut it off.",
+       "Check the firewall, the names, and the peer certificates or secrets."},
       {"member_waits", kCritical,
        "The member serves no clients: it waits for its peers, or converts, restores or repairs "
        "data. It may also wait for free disk space.",
        "Do what the detail says. Otherwise it goes on by itself (docs/auto-membership.md)."},
       {"no_quorum", kCritical,
        "Too few voters answer: the cluster is down, or this member is cut off.",
-       "Bring the others back; that loses no write. If they are lost for good, stop a surviving "
-       "member or a standby, and run `etcddutl failover --env-file /etc/default/etcdd --dry-run` "
-       "on its machine; name its settings file if that is elsewhere. Check that it has the most "
-       "writes, then repeat it without --dry-run (docs/sites.md)."},
+       "Bring the others back; that loses no write. If they are lost for good, make sure that they "
+       "stay stopped. Then run these on one surviving member or standby: `systemctl stop etcdd`, "
+       "and `etcddutl failover --env-file /etc/default/etcdd --dry-run`. If that names another "
+       "member with more writes, use that one. Otherwise run `etcddutl failover --env-file "
+       "/etc/default/etcdd`, and `systemctl start etcdd`. The member is then the only voter, and "
+       "lacks the writes that only the others had (docs/membership.md)."},
       {"no_leader", kCritical,
        "The member has no leader, so its writes and linearizable reads fail.",
        "Fix the conditions above. Without any, an election takes a few seconds."},
@@ -73,8 +90,14 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"too_many_connections", kWarning,
        "The member is near its limit of open files. At the limit, new clients wait.",
        "Close connections, or raise the hard limit of open files (LimitNOFILE) and restart it."},
-      {"disk_slow", kWarning, "The disk takes long to sync the WAL.",
-       "Give --wal-dir a faster disk of its own (docs/operations.md, \"A slow disk\")."},
+      {"disk_slow", kWarning, "The disk takes long to sync the WAL.", kFasterDisk},
+      {"disk_stalls_repeat", kWarning, "The disk has stalled several times in the last hour.",
+       kFasterDisk},
+      {"crashes_repeat", kWarning,
+       "The member has crashed or was killed several times in the last hour.",
+       "On its machine, find the cause with `journalctl -u etcdd -p warning`. If the OOM killer "
+       "has ended it, give it more memory (docs/memory.md). The warning ends within an hour, or "
+       "with `systemctl restart etcdd`."},
       {"puts_slowed", kWarning,
        "Clients make garbage faster than the database removes it, so the member slows puts.",
        "Write less, or give the member a faster or larger disk, or raise --quota-backend-bytes."},
@@ -108,8 +131,9 @@ absl::Span<const ConditionText> ConditionTexts() {
        "(docs/backup.md, \"When doctor warns\")."},
       {"backup_left_behind", kWarning,
        "The backup has writes that this forced or restored cluster lacks.",
-       "Fetch them, then accept the loss of the rest. As root, doctor prints the commands "
-       "(docs/backup.md, \"When doctor warns\")."},
+       "Fetch those that you need, and accept the loss of the rest. After a restore, they include "
+       "what you wanted to undo. As root, doctor prints the commands (docs/backup.md, \"When "
+       "doctor warns\")."},
       {"backup_not_tested", kUnknown, "No restore of the backup was tested.",
        "Wait for the first restore test, or raise the memory limit (docs/backup.md, \"When doctor "
        "warns\")."},
@@ -120,8 +144,7 @@ absl::Span<const ConditionText> ConditionTexts() {
        "The disk is almost full. The member refuses puts when it is full.",
        "Make room on it, or enlarge it."},
       {"key_memory_almost_full", kWarning, "Keys and leases almost fill the member's memory.",
-       "Raise the memory limit (docs/memory.md). Or revoke leases and delete keys that you do not "
-       "need, and compact."},
+       kFreeMemory},
       {"no_compaction", kWarning, "Nobody compacts the history, and it fills the database.",
        "Give all members --auto-compaction-retention=1h, which keeps an hour of history. To free "
        "the space at once, run the command in the detail (docs/operations.md, \"A full "
@@ -132,10 +155,10 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"certificate_unreadable", kWarning,
        "A TLS file has changed and cannot be used. The member uses the old one until it restarts.",
        "Replace the file (docs/security.md, \"Renewal\")."},
-      {"certificate_expires_soon", kWarning, "A certificate expires soon.",
-       "Replace the file; the member needs no restart (docs/security.md, \"Renewal\")."},
+      {"certificate_expires_soon", kWarning, "A certificate expires soon.", kRenew},
       {"clock_skew", kWarning, "The member's clock differs from the others by more than a second.",
-       "Run a time service on all machines."},
+       "Turn on the time service of its machine with `timedatectl set-ntp true`. If that is on "
+       "already, check that it reaches its time servers. The member needs no restart."},
       {"settings_differ", kWarning, "Members run with different settings.",
        "Give all members the same, and restart them one at a time."},
       {"standby_votes", kWarning, "The member has --standby, but it is a voter.",

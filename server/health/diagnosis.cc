@@ -15,12 +15,18 @@
 #include "server/base/text/utf8.h"
 #include "server/health/condition_texts.h"
 #include "server/health/facts.h"
+#include "server/health/remedies.h"
 #include "server/health/summary.h"
 
 namespace etcdd::server {
 namespace {
 
-constexpr size_t kDetailBytesMax = 1024;
+constexpr size_t kDetailBytesMax = 4096;
+// Details that are merged stay whole, because each may end with its remedy.
+constexpr size_t kMergedDetailBytesMax = 4 * kDetailBytesMax;
+// Of all members together, because a load that kills the leader moves on to the next one.
+constexpr uint32_t kClusterCrashesMin = 3;
+constexpr uint32_t kUnexplainedElectionsMin = 3;
 constexpr double kFullPartOfQuota = 0.8;
 constexpr float kClockSkewSecondsMax = 1;
 
@@ -56,6 +62,7 @@ class Diagnosis {
     for (const v1::MemberOverview& member : overview_.members()) CheckLinks(member);
     CheckQuorum();
     CheckClocks();
+    CheckElections();
     CheckSettings();
     for (v1::MemberOverview& member : *overview_.mutable_members()) {
       *member.mutable_rejoin() = RejoinOf(member);
@@ -73,9 +80,21 @@ class Diagnosis {
     AddCondition(kind, member_id, detail, overview_.mutable_conditions());
   }
 
-  void CheckMember(const v1::MemberOverview& member, uint64_t due_index) {
+  uint32_t CountCrashes() const {
+    uint32_t crashes = 0;
+    for (const v1::MemberOverview& each : overview_.members())
+      crashes += each.vitals().last_hour().crashes();
+    return crashes;
+  }
+
+  void TakeOwnConditions(const v1::MemberOverview& member) {
     const v1::Vitals& vitals = member.vitals();
+    const auto is_part_of_full = [&vitals](const v1::Condition& each) {
+      return vitals.disk_is_full() && IsKind(each, kDiskAlmostFull);
+    };
     for (v1::Condition each : vitals.conditions()) {
+      if (is_part_of_full(each)) continue;
+      if (IsKind(each, kCrashesRepeat) && CountCrashes() < kClusterCrashesMin) continue;
       // The voters go on without a standby, which is then not ready.
       if (vitals.is_standby() && (each.name() == "no_leader" || each.name() == "disk_stalled" ||
                                   each.name() == "disk_full")) {
@@ -83,6 +102,14 @@ class Diagnosis {
       }
       MergeCondition(each, overview_.mutable_conditions());
     }
+    for (const v1::Condition& each : vitals.conditions()) {
+      if (is_part_of_full(each)) Add(kDiskFull, member.id(), each.detail());
+    }
+  }
+
+  void CheckMember(const v1::MemberOverview& member, uint64_t due_index) {
+    TakeOwnConditions(member);
+    const v1::Vitals& vitals = member.vitals();
     const MemberFacts& facts = facts_.Of(member.id());
     const char* const never = member.name().empty() ? "it was added and has never started: " : "";
     if (!facts.is_running) return Add(kMemberUnreachable, member.id(), never + member.error());
@@ -92,7 +119,7 @@ class Diagnosis {
     } else if (facts.is_behind) {
       Add(kMemberBehind, member.id(),
           absl::StrCat("it has applied entry ", vitals.applied_index(), " of ", due_index));
-    } else if (!member.is_learner()) {
+    } else if (!member.is_learner() && !facts.disk_is_full) {
       working_.insert(member.id());
     }
     const auto quota = static_cast<double>(vitals.quota_bytes());
@@ -105,10 +132,16 @@ class Diagnosis {
 
   void CheckLinks(const v1::MemberOverview& member) {
     for (const v1::Link& link : member.vitals().links()) {
+      if (!link.dial_error().empty() && facts_.Of(link.member_id()).is_reachable) {
+        Add(kPeerConnectFails, link.member_id(),
+            absl::StrCat("from ", NameIn(overview_, member.id()), ": ", link.dial_error()));
+        blocked_.insert({member.id(), link.member_id()});
+      }
       if (link.error().empty() || !facts_.Of(link.member_id()).is_running) continue;
       Add(kPeerLinkDown, member.id(),
           absl::StrCat("it does not reach ", NameIn(overview_, link.member_id()), ": ",
                        link.error()));
+      blocked_.insert({member.id(), link.member_id()});
       // The working voters that remain all reach each other, so any majority of them is a quorum.
       if (working_.contains(link.member_id())) working_.erase(member.id());
     }
@@ -128,6 +161,30 @@ class Diagnosis {
     }
     overview_.set_failures_tolerated(
         static_cast<uint32_t>(std::max(working_.size(), needed) - needed));
+    if (working_.size() < needed) return;
+    // A full member that the cluster does not need sends its clients to the others.
+    for (v1::Condition& each : *overview_.mutable_conditions()) {
+      if (IsKind(each, kDiskFull) && !working_.contains(each.member_id())) {
+        each.set_severity(v1::Condition::WARNING);
+      }
+    }
+  }
+
+  // Only a note, because an operator may have moved the leadership.
+  void CheckElections() {
+    uint32_t planned = 0;
+    for (const v1::MemberOverview& member : overview_.members()) {
+      const v1::LastHour& hour = member.vitals().last_hour();
+      // A member with a priority takes the leadership back.
+      planned +=
+          (hour.restarts() - hour.crashes()) * (member.vitals().leader_priority() > 0 ? 2 : 1);
+    }
+    for (v1::MemberOverview& member : *overview_.mutable_members()) {
+      if (member.vitals().last_hour().elections() < planned + kUnexplainedElectionsMin) continue;
+      member.mutable_vitals()->add_notes(
+          "The last hour had more elections than planned restarts explain. Unless you have moved "
+          "the leader, look for crashes, paused machines, slow disks and lost packets.");
+    }
   }
 
   // One of the members that it asks is enough.
@@ -168,9 +225,13 @@ class Diagnosis {
     }
     const auto voters =
         std::ranges::count(overview_.members(), false, &v1::MemberOverview::is_learner);
-    if (std::cmp_greater(working_.size() - working_.count(member.id()), voters / 2))
-      return admission;
-    return RejoinAnswer(v1::Rejoin::NO, "the others have no quorum without it");
+    if (std::cmp_less_equal(working_.size() - working_.count(member.id()), voters / 2)) {
+      return RejoinAnswer(v1::Rejoin::NO, "the others have no quorum without it");
+    }
+    if (blocked_.contains(member.id()))
+      return RejoinAnswer(v1::Rejoin::NO, "a connection to or from it fails");
+    return vitals.dial_time_ms() > 0 ? admission
+                                     : RejoinAnswer(v1::Rejoin::UNKNOWN, kPeersNotDialled);
   }
 
   // The median counts as right: the member that asks may be the one that differs.
@@ -213,6 +274,7 @@ class Diagnosis {
   const ClusterFacts facts_;
   v1::OverviewResponse& overview_;
   std::set<uint64_t> working_;  // voters that are known to count towards a quorum
+  std::set<uint64_t> blocked_;  // members at either end of a connection that fails
 };
 
 }  // namespace
@@ -226,7 +288,8 @@ void MergeCondition(const v1::Condition& added, ConditionList* list) {
   for (v1::Condition& earlier : *list) {
     if (earlier.name() != added.name() || earlier.member_id() != added.member_id()) continue;
     if (earlier.detail().find(added.detail()) != std::string::npos) return;
-    return earlier.set_detail(AsDetail(earlier.detail() + "; " + added.detail()));
+    if (earlier.detail().size() >= kMergedDetailBytesMax) return;
+    return earlier.set_detail(earlier.detail() + "; " + added.detail());
   }
   *list->Add() = added;
 }
@@ -253,6 +316,7 @@ void AddCondition(base::ConditionKind kind, uint64_t member_id, std::string_view
 
 void Diagnose(uint64_t due_index, v1::OverviewResponse* overview) {
   Diagnosis(GatherFacts(*overview, due_index), overview).Run(due_index);
+  CompleteRemedies(overview);
   Summarize(overview);
 }
 

@@ -24,6 +24,8 @@ inline constexpr char kJoinKeySetting[] =
 inline constexpr char kTokenSetting[] = "the fingerprint of --initial-cluster-token";
 // The reason given for an unknown answer while the files that the settings name are not read.
 inline constexpr char kSettingsNotRead[] = "it has not finished reading the files of its settings";
+// The same while a member has only used connections that were open already.
+inline constexpr char kPeersNotDialled[] = "it has tried no new connection to its peers";
 
 // Both add a condition to `list`. If the list has one of that kind for that member already, they
 // only append the detail to it.

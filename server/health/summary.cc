@@ -30,6 +30,8 @@ Gravity GravityOf(const v1::Condition& condition, bool is_of_learner, bool lacks
     // A cause is as grave as its effect.
     return lacks_leader ? Gravity::kOutage : Gravity::kLostVoter;
   }
+  if (!is_of_learner && IsAnyKind(condition, {kDiskFull, kPeerConnectFails}))
+    return Gravity::kLostVoter;
   const bool risks_data =
       IsAnyKind(condition, {kStandbyCorrupt, kBackupFails, kBackupDamaged, kBackupNotRestorable,
                             kBackupLeftBehind, kPeerPortOpen, kForceFlagSet});

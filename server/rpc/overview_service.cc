@@ -13,11 +13,13 @@ namespace {
 void TrimForClient(bool is_root, v1::OverviewResponse* overview) {
   for (v1::MemberOverview& member : *overview->mutable_members()) {
     if (!is_root) member.clear_error();
+    if (!is_root) member.clear_peer_urls();
     if (!member.has_vitals()) continue;
     member.mutable_vitals()->clear_conditions();
     member.mutable_vitals()->clear_links();
     member.mutable_vitals()->clear_settings();
     member.mutable_vitals()->clear_rejoin();
+    member.mutable_vitals()->clear_key_history();
     if (!is_root) member.mutable_vitals()->clear_notes();
   }
   if (is_root) return;

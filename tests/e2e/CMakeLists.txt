@@ -176,6 +176,7 @@ etcdd_e2e_test(NAME memory_process_test TIMEOUT 400 LABELS long)
 # doctor/
 etcdd_e2e_test(NAME doctor_disaster_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME doctor_faults_test TIMEOUT 600 LABELS long)
+etcdd_e2e_test(NAME doctor_incidents_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME doctor_test TIMEOUT 300 LABELS long)
 
 # daemon/

@@ -25,6 +25,8 @@ constexpr absl::Duration kRedialTime = absl::Seconds(2);
 constexpr absl::Duration kFirstDryRunTime = absl::Seconds(5);
 // A member pauses for up to five seconds between two readings of its files.
 constexpr absl::Duration kSettingsReadingTime = absl::Seconds(8);
+// A firewall that drops packets takes a dial's whole timeout, after that of a dial under way.
+constexpr absl::Duration kDialTime = absl::Seconds(11);
 
 // Tells which checks an overview still lacks. It follows the changes of that overview.
 class PendingChecks {
@@ -49,7 +51,8 @@ class PendingChecks {
     if (waited < kRedialTime && server::HasCondition(overview_, kPeerLinkDown)) return true;
     const bool may_begin = waited < kFirstDryRunTime && !server::RequestsFail(overview_);
     return std::ranges::any_of(overview_.members(), [&](const v1::MemberOverview& member) {
-      return HasOldDryRun(member) || (waited < kSettingsReadingTime && HasOldSettings(member)) ||
+      return HasOldDryRun(member) || (waited < kDialTime && HasOldDials(member)) ||
+             (waited < kSettingsReadingTime && HasOldSettings(member)) ||
              (may_begin && HasNoResult(member));
     });
   }
@@ -59,6 +62,11 @@ class PendingChecks {
     for (v1::MemberOverview& member : *overview_.mutable_members()) {
       if (HasOldDryRun(member) || HasNoResult(member)) {
         server::AddCondition(kBackupNotChecked, member.id(), "", conditions);
+      }
+      if (member.rejoin().answer() == v1::Rejoin::YES &&
+          (member.vitals().dial_time_ms() == 0 || HasOldDials(member))) {
+        *member.mutable_rejoin() =
+            server::RejoinAnswer(v1::Rejoin::UNKNOWN, server::kPeersNotDialled);
       }
       if (!HasOldSettings(member)) continue;
       server::AddCondition(kMemberUnknown, member.id(), server::kSettingsNotRead, conditions);
@@ -93,11 +101,19 @@ class PendingChecks {
   }
 
   bool HasOldSettings(const v1::MemberOverview& member) const {
-    // A silent member makes each request slow, and rules out the yes that rests on these files.
+    return IsOld(member, member.vitals().settings_time_ms());
+  }
+
+  bool HasOldDials(const v1::MemberOverview& member) const {
+    return IsOld(member, member.vitals().dial_time_ms());
+  }
+
+  // Whether a check began before the question. 0: the member's release does not make it.
+  bool IsOld(const v1::MemberOverview& member, int64_t began_ms) const {
+    // A silent member makes each request slow, and rules out the yes that rests on the check.
     if (!std::ranges::all_of(overview_.members(), &v1::MemberOverview::is_reachable)) return false;
-    const int64_t read_at_ms = member.vitals().settings_time_ms();
     const auto asked = asked_at_ms_.find(member.vitals().run_id());
-    return read_at_ms != 0 && (asked == asked_at_ms_.end() || read_at_ms < asked->second);
+    return began_ms != 0 && (asked == asked_at_ms_.end() || began_ms < asked->second);
   }
 
   v1::OverviewResponse& overview_;

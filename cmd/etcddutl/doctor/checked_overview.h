@@ -1,7 +1,7 @@
 #pragma once
 
 // Gets an overview whose findings are newer than the question. A member answers at once from its
-// last dry run and its last reading of its files, and makes the next ones in the background.
+// last checks of its backup, its files and its peers, and makes the next ones in the background.
 
 #include "absl/status/status.h"
 #include "proto/overview.pb.h"

@@ -1,16 +1,22 @@
 #include <cstddef>
 #include <cstdio>
+#include <filesystem>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/doctor/endpoints.h"
 #include "cmd/etcddutl/doctor/report.h"
+#include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/subcommands.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/shell_word.h"
+#include "server/health/diagnosis.h"
 
 namespace etcdd::utl {
 namespace {
@@ -28,6 +34,28 @@ void CompleteCommands(const std::string& flags, std::string* text) {
   *text = absl::StrJoin(parts, "`");
 }
 
+// If the client certificate lies in a directory from `etcddutl init`, this is the workstation. The
+// commands that must run here then get their files from that directory.
+void UseInitDirectory(const std::string& certificate, const std::string& member,
+                      std::string* remedy) {
+  std::error_code error;
+  const auto dir = std::filesystem::absolute(certificate, error).parent_path().parent_path();
+  if (certificate.empty() ||
+      !std::filesystem::exists(dir / init::kAdminFolder / init::kClientSettings, error))
+    return;
+  const auto key = dir / member / init::kBackupKey;
+  std::vector<std::string> parts = absl::StrSplit(*remedy, '`');
+  for (size_t i = 1; i + 1 < parts.size(); i += 2) {
+    if (parts[i].starts_with("etcddutl init ")) parts[i] += " --dir " + base::ShellWord(dir);
+    if (parts[i].starts_with("etcddutl backup lost-writes ") &&
+        std::filesystem::exists(key, error)) {
+      absl::StrReplaceAll({{" /etc/etcdd/backup.key ", " " + base::ShellWord(key) + " "}},
+                          &parts[i]);
+    }
+  }
+  *remedy = absl::StrJoin(parts, "`");
+}
+
 absl::Status RunDoctor(const Connection& connection, int* exit_code) {
   const std::string form = connection.Form();
   if (form != "simple" && form != "table" && form != "json") {
@@ -39,6 +67,8 @@ absl::Status RunDoctor(const Connection& connection, int* exit_code) {
   for (v1::Condition& each : *findings.overview.mutable_conditions()) {
     CompleteCommands(flags, each.mutable_detail());
     CompleteCommands(flags, each.mutable_remedy());
+    UseInitDirectory(options.tls.cert_file, server::NameIn(findings.overview, each.member_id()),
+                     each.mutable_remedy());
   }
   *exit_code = ExitCodeOf(findings);
   const std::string text = form == "json" ? FindingsAsJson(findings) : FindingsAsText(findings);

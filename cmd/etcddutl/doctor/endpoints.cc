@@ -12,6 +12,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/health/diagnosis.h"
+#include "server/health/remedies.h"
 #include "server/health/summary.h"
 #include "server/membership/data_order.h"
 #include "server/membership/peer_identity.h"
@@ -84,6 +85,13 @@ void AddOwnConditions(const Findings& other, v1::OverviewResponse* report) {
   for (const v1::MemberOverview& member : report->members()) {
     if (member.id() == other.member_id && member.vitals().time_ms() != 0) return;
   }
+  for (v1::Condition& each : *report->mutable_conditions()) {
+    if (each.member_id() != other.member_id || !server::IsKind(each, kMemberUnreachable)) continue;
+    each.set_remedy(
+        "It runs and answers doctor, so do not fail over. Check the network, names and peer "
+        "certificates between the members." +
+        server::FirewallRemedy(*report, other.member_id));
+  }
   for (const v1::Condition& each : other.overview.conditions()) {
     if (each.member_id() != other.member_id) continue;
     server::MergeCondition(each, report->mutable_conditions());
@@ -111,7 +119,10 @@ Findings Combine(const std::vector<Findings>& all) {
       }
     } else if (const std::string difference = Difference(report, other); !difference.empty()) {
       AddCondition(kTwoClusters, 0,
-                   absl::StrCat(report.endpoint, " and ", other.endpoint, " have ", difference),
+                   absl::StrCat(report.endpoint, " and ", other.endpoint, " have ", difference,
+                                server::HasCondition(other.overview, kNoQuorum)
+                                    ? "; " + other.endpoint + " has no quorum"
+                                    : ""),
                    &conditions);
     } else {
       AddOwnConditions(other, &report.overview);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -30,7 +31,48 @@ constexpr std::array kStatusNames = {"ok", "warning", "critical", "unknown"};
 
 // As --time takes it. Empty for 0.
 std::string RestoreTimeText(int64_t unix_microseconds) {
-  return unix_microseconds == 0 ? "" : replay::TimeText(absl::FromUnixMicros(unix_microseconds));
+  const absl::Time time = absl::FromUnixMicros(unix_microseconds);
+  const int64_t seconds = absl::ToUnixSeconds(time);
+  return time == absl::FromUnixSeconds(seconds) ? UtcText(seconds) : replay::TimeText(time);
+}
+
+// By the name of each member that tells it.
+std::multimap<std::string, v1::LastHour> LastHours(const v1::OverviewResponse& overview) {
+  std::multimap<std::string, v1::LastHour> hours;
+  for (const v1::MemberOverview& member : overview.members()) {
+    if (!member.vitals().has_last_hour()) continue;
+    hours.emplace(server::NameIn(overview, member.id()), member.vitals().last_hour());
+  }
+  return hours;
+}
+
+std::string LastHoursAsText(const v1::OverviewResponse& overview) {
+  std::string rows;
+  for (const auto& [name, hour] : LastHours(overview)) {
+    const absl::Duration sync = absl::Milliseconds(std::round(1000 * hour.slowest_sync_seconds()));
+    absl::StrAppendFormat(&rows, "  %11s  %8d  %7d  %9d  %6d  %12s  %s\n",
+                          absl::FormatDuration(absl::Seconds(hour.uptime_seconds())),
+                          hour.restarts(), hour.crashes(), hour.elections(), hour.disk_stalls(),
+                          hour.slowest_sync_seconds() == 0
+                              ? "none"
+                              : "<= " + absl::FormatDuration(std::max(sync, absl::Milliseconds(1))),
+                          ForTerminal(name));
+  }
+  if (rows.empty()) return "";
+  return "The last hour:\n"
+         "       UPTIME  RESTARTS  CRASHES  ELECTIONS  STALLS  SLOWEST SYNC  MEMBER\n" +
+         rows;
+}
+
+std::string LastHoursAsJson(const v1::OverviewResponse& overview) {
+  return JsonList(LastHours(overview), [](const auto& each) {
+    const v1::LastHour& hour = each.second;
+    return absl::StrCat(
+        "{\"member\":", JsonText(each.first), ",\"uptime_seconds\":", hour.uptime_seconds(),
+        ",\"restarts\":", hour.restarts(), ",\"crashes\":", hour.crashes(),
+        ",\"elections\":", hour.elections(), ",\"disk_stalls\":", hour.disk_stalls(),
+        ",\"slowest_sync_seconds\":", hour.slowest_sync_seconds(), "}");
+  });
 }
 
 // The members' notes, each with the names of those that have it.
@@ -176,6 +218,7 @@ std::string FindingsAsText(const Findings& findings) {
                     server::NameIn(findings.overview, each.id()), " ", each.vitals().version());
   }
   if (!versions.empty()) text += ForTerminal(versions) + "\n";
+  text += LastHoursAsText(findings.overview);
   if (!findings.note.empty()) text += ForTerminal(findings.note) + "\n";
   for (const std::string& note : NotesOf(findings.overview)) {
     absl::StrAppend(&text, "Note on ", ForTerminal(note), "\n");
@@ -206,6 +249,7 @@ std::string FindingsAsJson(const Findings& findings) {
   return absl::StrCat("{\"status\":\"", kStatusNames.at(static_cast<size_t>(ExitCodeOf(findings))),
                       "\",\"summary\":", JsonText(overview.summary()), ",", AnswersAsJson(overview),
                       ",\"standbys\":", JsonList(StandbyLags(overview), lag_to_json),
+                      ",\"last_hour\":", LastHoursAsJson(overview),
                       ",\"member_notes\":", JsonList(NotesOf(overview), JsonText),
                       ",\"conditions\":", JsonList(overview.conditions(), to_json),
                       ",\"note\":", JsonText(findings.note), "}\n");

@@ -34,15 +34,31 @@ std::string AcceptLossCommand(const BackupConfig& config, const archive::DryRun&
 // doctor adds its own --endpoints and certificates to lost-writes.
 std::string LostWritesRemedy(const BackupConfig& config, const archive::DryRun& found,
                              const std::vector<std::string>& timelines) {
-  std::string text;
+  std::string forced;
+  std::string restored;
   for (const std::string& timeline : timelines) {
-    absl::StrAppend(&text, "List the writes that this cluster lacks with ",
-                    BackupCommand(config, "lost-writes", " --timeline " + timeline), ". ");
+    const std::string list = BackupCommand(config, "lost-writes", " --timeline " + timeline);
+    if (found.restored_from.contains(timeline)) {
+      absl::StrAppend(&restored, "A restore has left out the last writes of timeline ", timeline,
+                      ". List them with ", list, ". ");
+    } else {
+      absl::StrAppend(&forced, "List the writes that this cluster lacks with ", list, ". ");
+    }
+  }
+  if (!restored.empty()) {
+    return absl::StrCat(
+        forced, restored,
+        "They include any mistake that the restore has undone, so fetch only prefixes that you "
+        "have checked (docs/lost-writes.md). If the restore chose the wrong moment, stop all "
+        "members, and restore again with that --timeline. If the data is right, end this warning "
+        "on a member's machine with ",
+        AcceptLossCommand(config, found), ".");
   }
   return absl::StrCat(
-      text,
+      forced,
       "If an old member's disk is left, it may hold later writes: fetch those first "
-      "(docs/lost-writes.md). Add --put-back to fetch them. Then give up the rest with ",
+      "(docs/lost-writes.md). Add --put-back to fetch them. Then give up the rest on a member's "
+      "machine with ",
       AcceptLossCommand(config, found), ".");
 }
 
@@ -85,7 +101,8 @@ std::string RivalRemedy(const BackupConfig& config, const archive::DryRun& found
   }
   return absl::StrCat(text,
                       "If a test system or a failed attempt wrote that timeline, delete it with ",
-                      BackupCommand(config, "delete-timeline", named + " --yes --force"), ".");
+                      BackupCommand(config, "delete-timeline", named),
+                      ". That command asks first, and refuses a timeline that you may still need.");
 }
 
 }  // namespace

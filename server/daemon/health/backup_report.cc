@@ -20,8 +20,8 @@ void AddBackupVitals(const archive::Status& status, v1::BackupVitals* vitals) {
   vitals->set_is_shipping(status.ships);
   const std::optional<archive::Period>& period = status.dry_run.period;
   if (period.has_value()) {
-    vitals->set_oldest_time_us(absl::ToUnixMicros(period->from));
-    vitals->set_newest_time_us(absl::ToUnixMicros(period->to));
+    vitals->set_oldest_time_us(absl::ToUnixMicros(status.dry_run.rounded_period.from));
+    vitals->set_newest_time_us(absl::ToUnixMicros(status.dry_run.rounded_period.to));
     // Rounded up, so that it is not before the oldest base backup.
     vitals->set_oldest_time(absl::ToUnixSeconds(period->from - absl::Microseconds(1)) + 1);
     const absl::Time newest = std::max(period->to, status.archived.time);

@@ -30,7 +30,12 @@ DiskWatch::DiskWatch(const Parts& parts, absl::Duration election_timeout)
 }
 
 void DiskWatch::OnTick() {
-  for (Part& part : parts_) Look(part);
+  bool is_stalled = false;
+  for (Part& part : parts_) {
+    Look(part);
+    is_stalled |= part.seen_wait > part.limit;
+  }
+  if (!std::exchange(was_stalled_, is_stalled) && is_stalled) ++stalls_;
 }
 
 std::optional<std::string> DiskWatch::Stall() const {

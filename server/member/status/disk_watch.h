@@ -10,6 +10,7 @@
 // Confined to the loop.
 
 #include <array>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -44,6 +45,8 @@ class DiskWatch {
   void OnTick();
   // What is stalled at this moment, as a sentence.
   std::optional<std::string> Stall() const;
+  // How many stalls have begun. One of both parts counts once.
+  uint64_t stalls() const { return stalls_; }
 
  private:
   struct Part {
@@ -61,6 +64,8 @@ class DiskWatch {
 
   const base::Clock* const clock_;
   std::array<Part, 2> parts_;
+  bool was_stalled_ = false;  // at the last tick
+  uint64_t stalls_ = 0;
   base::Lifetime lifetime_;
 };
 

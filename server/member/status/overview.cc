@@ -15,6 +15,7 @@
 #include "server/member/cluster/leader_priority.h"
 #include "server/member/cluster/standbys.h"
 #include "server/member/local_member.h"
+#include "server/member/status/disk_watch.h"
 #include "server/member/status/serving.h"
 
 namespace etcdd::server {
@@ -101,6 +102,8 @@ uint64_t Overview::BootstrapId() const {
   return id.known() ? id.value : 0;
 }
 
+uint64_t Overview::disk_stalls() const { return components_->disk->stalls(); }
+
 void Overview::OnTick() {
   own_conditions_.OnTick();
   const absl::Duration now = server_->clock().Monotonic();
@@ -146,7 +149,7 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
   vitals.set_cannot_serve(server_->serving().obstacle() != Obstacle::kNone);
   if (request.samples()) vitals.mutable_samples()->Add(samples_.begin(), samples_.end());
   vitals.set_time_ms(absl::ToUnixMillis(server_->clock().Wall()));
-  if (request.check_backup()) host_.check_backup();
+  if (request.check_backup()) host_.check_again();
   components_->leader_priority->AddVitals(&vitals);
   components_->standbys->AddVitals(&vitals);
   vitals.set_bootstrap_id(BootstrapId());
@@ -163,6 +166,7 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
     AddCondition(each.kind, is_of_cluster ? 0 : vitals.member_id(), each.detail,
                  vitals.mutable_conditions());
   }
+  host_.add_remedies(vitals.mutable_conditions());
   Date(vitals.mutable_conditions(), &own_onsets_);
   return vitals;
 }
@@ -208,6 +212,7 @@ void Overview::Collect(const v1::OverviewRequest& request, Answered done) {
     listed->set_id(member.id);
     listed->set_name(member.name);
     listed->set_is_learner(member.is_learner);
+    for (const std::string& url : member.peer_urls) listed->add_peer_urls(url);
     if (server_->is_learner()) {
       for (const std::string& url : member.client_urls) listed->add_client_urls(url);
     }

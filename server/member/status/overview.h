@@ -46,7 +46,8 @@ class Overview {
     std::function<void(v1::Vitals*)> add_vitals = [](v1::Vitals*) {};
     std::function<void(base::Conditions*)> report = [](base::Conditions*) {};
     bool compacts_by_itself = false;
-    std::function<void()> check_backup = [] {};
+    std::function<void()> check_again = [] {};
+    std::function<void(ConditionList*)> add_remedies = [](ConditionList*) {};
   };
   using Answered = absl::AnyInvocable<void(absl::Status, v1::OverviewResponse)>;
 
@@ -65,6 +66,8 @@ class Overview {
   const ClusterFacts& facts() const { return facts_; }
   // The report of that round. It is for people and metrics; decide by facts().
   const v1::OverviewResponse& last() const { return last_; }
+  // How often this member's disk has stalled since its start.
+  uint64_t disk_stalls() const;
 
  private:
   struct Question;

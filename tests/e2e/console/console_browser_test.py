@@ -82,7 +82,8 @@ class BrowserTest(ConsoleCase):
         self.served_by.launch()
         page.until("the member", lambda: "The member is away" not in page.text())
         self.leader.start()
-        page.sees("All is well")
+        page.sees("All is well", "The last hour")
+        page.until("both crashes", lambda: page.texts("td:nth-child(4) .badge") == ["1", "1"])
         self.assertEqual([e for e in page.errors() if "net::ERR_" not in e], [])
 
     def test_the_overview_shows_the_answers_of_doctor_and_a_standby(self):
@@ -139,7 +140,7 @@ class BrowserTest(ConsoleCase):
         client.put(b"/odd/json", b'{"id":9007199254740993,"a":["<b>"]}')
         page.click("Keys", "nav")
         page.click("/odd/")
-        page.sees("1.43 MiB", "live data")
+        page.sees("1.5 MB", "live data")
         for name, shown in ((MARKUP.replace(b"/", b"|").decode(), MARKUP.decode()),
                             (r"\xff\x00\\\xe2\x80\xaeé?a=b#c%", "ff fe 00"),
                             ("json", '"id": 9007199254740993')):
@@ -330,7 +331,7 @@ class BrowserTest(ConsoleCase):
         page.type("[name=keys]", "2" + Keys.ENTER)
         page.sees("That ends the rollback", "Its history has no limit")
         page.click("Set quota", "dialog")
-        page.sees("5 B of 2 GiB", "1 of 2")
+        page.sees("5 B of 2.15 GB", "1 of 2")
         self.assertNotIn("feature level 2", page.text())
         page.click("Remove")
         page.click("Remove quota", "dialog")

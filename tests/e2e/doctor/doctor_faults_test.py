@@ -113,6 +113,19 @@ class FaultsTest(DoctorCase):
         leader.start()
         self.is_silent(follower)
 
+    def test_repeated_crashes(self):
+        m, _ = self.one()
+        for _ in range(3):
+            m.kill()
+            m.start()
+        self.names_first("crashes_repeat", "systemctl restart", m)
+        self.restart(m)
+        hour, = self.is_silent(m)["last_hour"]
+        self.assertEqual((hour["restarts"], hour["crashes"]), (4, 3))
+        m.kill()
+        pathlib.Path(m.data_dir, "member/etcdd.lock").write_bytes(b"\xff running c1")
+        self.assertEqual(self.is_silent(m.start())["last_hour"][0]["restarts"], 0)
+
     def test_a_paused_follower(self):
         leader, follower, _ = self.three()
         follower.signal(signal.SIGSTOP)
@@ -200,6 +213,24 @@ class FaultsTest(DoctorCase):
             self.names_first("disk_stalled", "Repair the disk", healthy, of=stalled,
                              meanwhile=lambda: is_refused(client.put, b"k", b"v", timeout=1))
         self.is_silent(healthy)
+
+    def test_stalls_that_are_over(self):
+        self.counts_stalls = True
+        m = self.member()
+        disk = FaultyDisk(m)
+        disk.launch(None)
+        m.wait_for_log(m.ready)
+        client = self.client(m)
+
+        def has_three_or_stalls(report):
+            if report["last_hour"] and report["last_hour"][0]["disk_stalls"] >= 3:
+                return True
+            with disk.stall("sync *.wal"):
+                is_refused(client.put, b"k", b"v", timeout=1.5)
+            return False
+        self.report_where(has_three_or_stalls, m)
+        report = self.names_first("disk_stalls_repeat", "faster disk", m)
+        self.assertGreater(report["last_hour"][0]["slowest_sync_seconds"], 1)
 
     def test_a_slow_disk(self):
         m = self.member(prefix=["strace", "-Dfo", os.devnull, "--seccomp-bpf", "-e", "fdatasync",

@@ -37,7 +37,8 @@ class DoctorTest(DoctorCase):
                          "\nMembers that may fail: 1\n  Evidence: 3 of 3 voters .*\n"
                          "A member that loses its disk comes back: no .m0, m1, m2: without .*\n"
                          "Restore if all disks are lost: no .no member uploads .*\n"
-                         "etcdd versions: .*\n$")
+                         "etcdd versions: .*\nThe last hour:\n +UPTIME .*\n(.* m[012]\n){3}"
+                         "(Note on .* elections .*\n)?$")
         lost.kill()
         report = self.report_where(lambda report: names(report) == ["member_unreachable"], asked)
         condition = report["conditions"][0]
@@ -49,7 +50,7 @@ class DoctorTest(DoctorCase):
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stdout, "^The cluster needs attention; no member may fail. A .*\n"
                          "Members that may fail: 0\n  Evidence: at most 2 of 3 .*\n.*\n.*\n"
-                         "etcdd versions: m[01] [^ ]+, m[01] [^ ]+\n\n"
+                         "etcdd versions: m[01] [^ ]+, m[01] [^ ]+\nThe last hour:\n(.+\n)+\n"
                          f"WARNING member_unreachable on m2 since {condition['since']}\n"
                          "  Cause:  .*\n  Detail: .*refused\n  Remedy: .*\n$")
 
@@ -100,6 +101,7 @@ class DoctorTest(DoctorCase):
             self.clients[leader].MoveLeader(api.message("MoveLeaderRequest")(
                 targetID=self.clients[target].status().header.member_id), timeout=20)
             self.assertNotIn("requests_time_out", names(self.doctor(leader)))
+        self.assertIn("more elections", str(self.doctor(leader)["member_notes"]))
 
     def test_nobody_answers(self):
         report = self.doctor(self.member())
@@ -239,6 +241,32 @@ class DoctorTest(DoctorCase):
                        "--to-file", f"{m.scratch}/{end}.db")
             self.assertIn(f"restored revision {expected} ", done.stdout + done.stderr)
         self.assertIn("near a restart", report["evidence"]["restore"])
+
+    def test_the_period_of_a_busy_member_is_in_whole_seconds(self):
+        url = f"file://{self.other_disk()}"
+        m = self.member(f"--backup-url={url}").start()
+        client = self.client(m)
+        report = self.report_where(lambda report: client.put(b"k", b"") and all(
+            re.fullmatch(r"[^.]+Z", report["restore"][end]) for end in ("from", "to")), m)
+        for end in "from", "to":
+            done = utl("backup", "restore", url, "--time", report["restore"][end],
+                       "--to-file", f"{m.scratch}/{end}.db")
+            self.assertEqual(done.returncode, 0, done)
+
+    def test_planned_restarts_and_cancelled_calls_raise_no_alarm(self):
+        m = self.member().start()
+        for _ in range(3):
+            m.terminate()
+            m.start()
+        client = self.client(m)
+        for _ in range(50):
+            client.Put.future(api.PutRequest(key=b"k")).cancel()
+            api.Stream(client.Watch).cancel()
+        report = self.is_silent(m)
+        hour, = report["last_hour"]
+        self.assertEqual((hour["restarts"], hour["crashes"], report["member_notes"]), (3, 0, []))
+        self.assertNotRegex(fetch(m.port, "/metrics")[2], "proposals_failed_total [1-9]|"
+                            'grpc_code="(?!OK|Canceled).*"(Put|Watch)".*} [1-9]')
 
     def test_the_others_do_not_vouch_for_the_backup_of_a_restarted_member(self):
         share, key = self.other_disk(), pathlib.Path(self.member().scratch, "key")

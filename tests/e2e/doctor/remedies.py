@@ -50,7 +50,7 @@ def follow(site, conditions):
 def correct_flags(site, words, named, to_restart):
     if "Give all members the same --join-secret-file" in words:
         site.secret_flag = "join-secret-file"
-    if "Remove the flag, and restart" in words:
+    if "Remove the flag, and restart" in words or "it has restarted after" in words:
         to_restart.update(named)
     if printed := re.search(r"Restart it with((?: --[a-z-]+=[^ ;]+)+)", words):
         for m in named:
@@ -101,9 +101,13 @@ CORRECTIONS = [correct_flags, correct_mounts, correct_keys, correct_secrets]
 def run_commands(site, words):
     """Returns whether they may have changed the cluster or the archive."""
     commands = re.findall(r"(?<=`)etcd(?:ctl|dutl) [^`]*|mkdir -p [^ ;`]+", words)
+    commands = [one for one in commands if "/etc/default/" not in one]  # these are no services
     if " Wait for " in words:  # waiting is the first remedy then
         return False
     for command in commands:
+        if "delete-timeline" in command:  # in place of the question, and of two minutes' wait
+            site.assertNotRegex(command, "--yes|--force")
+            command += " --yes --force"
         printed = run(site, command)
         if "lost-writes" in command:
             for write in site.lost_writes:

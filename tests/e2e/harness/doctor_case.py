@@ -24,6 +24,12 @@ def names(report):
     return [condition["name"] for condition in report["conditions"]]
 
 
+def without_machine_noise(report):
+    """The disk of a busy test machine really stalls, and doctor would say so for an hour."""
+    kept = [each for each in report["conditions"] if each["name"] != "disk_stalls_repeat"]
+    return {**report, "conditions": kept, "status": report["status"] if kept else "ok"}
+
+
 class SideBySide(unittest.TestSuite):
     """For tests that mostly wait."""
 
@@ -38,6 +44,7 @@ class SideBySide(unittest.TestSuite):
 
 
 class DoctorCase(ProcessesTest):
+    counts_stalls = False
 
     def other_disk(self):
         """A folder for an archive. doctor promises no restore from the members' own disk."""
@@ -51,7 +58,7 @@ class DoctorCase(ProcessesTest):
         done = utl("doctor", "-w", "json", "--endpoints", ",".join(urls), *flags)
         report = json.loads(done.stdout)
         self.assertEqual(done.returncode, EXIT_CODES[report["status"]], done)
-        return report
+        return report if self.counts_stalls else without_machine_noise(report)
 
     def report_where(self, holds, at, *flags):
         """Asks until `holds(report)`, and returns that report."""

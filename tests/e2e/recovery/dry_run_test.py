@@ -46,6 +46,9 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
         for command in commands:
             if "lost-writes" in command:  # it must not fall back to the default endpoint
                 self.assertIn(at.endpoint, command)
+            self.assertNotRegex(command, "--yes|--force")
+            if "delete-timeline" in command:  # in place of the question, and of two minutes' wait
+                command += " --yes --force"
             done = subprocess.run(command, shell=True, cwd=self.path(""), env=variables,
                                   stdin=subprocess.DEVNULL, capture_output=True, check=False)
             self.assertEqual(done.returncode, 0, done)
@@ -89,13 +92,14 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
         self.assertIn("inside this member's", self.warns(one, "backup_not_restorable"))
         self.assertEqual(self.doctor(one)["restore"]["answer"], "no")
 
-    def test_a_dry_run_downloads_only_headers(self):
+    def test_a_dry_run_downloads_only_headers_and_small_logs(self):
         store, one = self.in_bucket()
         self.is_green(one.start())
         requests = []
         store.choose = requests.append
         self.doctor(one)
-        ends = [int(each.headers["range"].split("-")[1]) for each in requests if each.kind == "get"]
+        ends = [int(each.headers["range"].split("-")[1]) for each in requests
+                if each.kind == "get" and ("/log/" not in each.key or "range" in each.headers)]
         self.assertLess(max(ends), 2000)
 
     def test_a_disabled_kms_key_counts_only_if_a_backup_needs_it(self):

@@ -21,6 +21,7 @@ class HealthReportTest : public ::testing::Test {
       v1::Vitals& vitals = *member.mutable_vitals();
       vitals.set_version("1.1.0");
       vitals.set_time_ms(1);
+      vitals.set_dial_time_ms(1);
       vitals.mutable_rejoin()->set_answer(v1::Rejoin::YES);
       for (const uint64_t other : {id % 3 + 1, (id + 1) % 3 + 1}) {
         vitals.mutable_rejoin()->add_asks(other);
@@ -147,6 +148,44 @@ TEST_F(HealthReportTest, FactsComeFromFieldsAndNotFromTheNamesOfConditions) {
     EXPECT_EQ(member.key_memory_is_full, member.id == 3);
     EXPECT_EQ(member.certificate_is_expired, member.id == 3);
   }
+}
+
+TEST_F(HealthReportTest, AFullMemberMakesRequestsFailOnlyIfTheClusterNeedsIt) {
+  Add(kDiskFull, 2);
+  Add(kDiskAlmostFull, 2);
+  VitalsOf(2).set_disk_is_full(true);
+  EXPECT_EQ(Order(), "disk_full ");
+  EXPECT_TRUE(Report().summary().starts_with("The cluster needs attention; no member may fail."));
+  AddSilentVoters(1);
+  EXPECT_TRUE(Report().summary().starts_with("Requests fail"));
+}
+
+TEST_F(HealthReportTest, ARejoinNeedsNewConnections) {
+  VitalsOf(2).clear_dial_time_ms();
+  EXPECT_EQ(Report().answers().rejoin().verdict(), v1::Answer::NOT_CHECKED);
+  VitalsOf(1).mutable_links(0)->set_dial_error("refused");
+  EXPECT_EQ(Order(), "peer_connect_fails ");
+  EXPECT_EQ(Report().answers().rejoin().verdict(), v1::Answer::NO);
+  EXPECT_EQ(Report().failures_tolerated(), 1U);
+}
+
+TEST_F(HealthReportTest, AFirewallRuleHasOnlyPlainAddresses) {
+  VitalsOf(1).mutable_links(0)->set_dial_error("refused");
+  for (v1::MemberOverview& each : *replies_.mutable_members()) {
+    each.add_peer_urls("https://[fd00::" + std::to_string(each.id()) + "]:2380");
+  }
+  EXPECT_NE(Report().conditions(0).remedy().find(
+                "`ip6tables -I INPUT -p tcp -s fd00::1,fd00::3 --dport 2380 "),
+            std::string::npos);
+  replies_.mutable_members(0)->set_peer_urls(0, "http://$(id):2380");
+  EXPECT_EQ(Report().conditions(0).remedy().find('`'), std::string::npos);
+}
+
+TEST_F(HealthReportTest, MergedDetailsKeepTheirEnds) {
+  ConditionList list;
+  for (const char c : {'a', 'b', 'c'})
+    AddCondition(kMemberWaits, 0, std::string(2000, c) + " remedy", &list);
+  EXPECT_TRUE(list[0].detail().ends_with("c remedy"));
 }
 
 TEST_F(HealthReportTest, SilenceGivesNoFacts) {

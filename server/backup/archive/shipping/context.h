@@ -42,6 +42,8 @@ struct Options {
   bool forced_new_cluster = false;
   std::string restore_timeline;  // --backup-restore-timeline
   bool is_encrypted = false;     // the store has a key
+  // A dry run may download a few log files of this size (whole_seconds.h).
+  uint64_t dry_run_log_bytes_max = 0;
 
   // The log as the member found it at its start, and when it was last written.
   struct EarlierRun {

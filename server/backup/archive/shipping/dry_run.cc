@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/backup/archive/expiry.h"
 #include "server/backup/archive/header.h"
+#include "server/backup/archive/shipping/whole_seconds.h"
 #include "server/backup/replay/check_files.h"
 #include "server/backup/replay/recovery_plan.h"
 #include "server/backup/replay/time_target.h"
@@ -190,7 +191,15 @@ void NoteLosses(const Catalog& catalog, const replay::RecoveryPlan& plan, DryRun
   if (plan.has_lost_files) result->files_lost_before = plan.window.first.revision;
   result->left_behind = plan.left_behind;
   result->left_timelines.clear();
+  const auto note_restores = [result](const Timeline& child) {
+    for (const Origin& origin : child.origins) {
+      if (origin.reason != Origin::Reason::kRestore || !origin.parent.has_value()) continue;
+      result->restored_from.insert(origin.parent->Name());
+    }
+  };
+  note_restores(*plan.timeline);
   for (const Timeline* ancestor : SupersededAncestors(catalog, *plan.timeline)) {
+    note_restores(*ancestor);
     if (LeftBehindBy(catalog, *ancestor) != nullptr)
       result->left_timelines.push_back(ancestor->id.Name());
   }
@@ -248,6 +257,11 @@ absl::StatusOr<Unusable> Rehearse(objects::ObjectStore& store, const Expectation
   result->window = plan.window;
   result->window->last.time = generation.LastSeenAt(plan.window.last);
   result->period = PeriodOf(own, *result->window);
+  if (result->period.has_value()) {
+    result->rounded_period = expected.reads_headers ? RoundInward(store, own, plan.window,
+                                                                  *result->period, expected.options)
+                                                    : *result->period;
+  }
   return Unusable();
 }
 

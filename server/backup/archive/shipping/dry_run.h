@@ -61,6 +61,7 @@ struct DryRun {
   std::optional<absl::Time> time;  // nothing: there was none yet
   std::optional<Span> window;      // set if it has passed
   std::optional<Period> period;    // of the window, unless clock steps leave it no such time
+  Period rounded_period;           // `period` in whole seconds, where a restore accepts those
   std::string failure;
   std::optional<Rival> rival;  // if that is the failure
   std::string other_cluster;   // a cluster with the same past writes to the archive, too
@@ -79,6 +80,8 @@ struct DryRun {
   std::string left_behind;
   std::vector<std::string> left_timelines;
   std::optional<int64_t> files_lost_before;  // a revision
+
+  std::set<std::string> restored_from;  // the ancestors that an operator has left by a restore
 };
 
 // Sets all but `time` and `placement`. Blocks; thread-safe.

@@ -37,12 +37,15 @@ export function percent(share) {
   return share > 0 && share < 0.01 ? '< 1 %' : `${Math.round(100 * share)} %`;
 }
 
-/** @param {Amount} bytes */
+/**
+ * In the decimal units of etcdctl, etcddutl and the members' own texts.
+ * @param {Amount} bytes
+ */
 export function size(bytes) {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
+  const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'];
   let value = Number(bytes || 0);
   let unit = 0;
-  for (; value >= 1024; ++unit) value /= 1024;
+  for (; value >= 1000; ++unit) value /= 1000;
   return `${rounded(value)} ${units[unit]}`;
 }
 

@@ -1,7 +1,6 @@
 // Lines over time, drawn by Chart.js.
 
 import {h} from './dom.js';
-import {size} from './format.js';
 
 /** @typedef {{label: string, data: {x: number, y: number | null}[]}} Series x in Unix seconds */
 
@@ -52,10 +51,6 @@ export class Plot {
     const first = Math.min(now - 240, ...series.map(({data}) => data.length ? data[0].x : now));
     Object.assign(scales.x, {min: first, max: now});
     scales.x.ticks.stepSize = now - first > 1500 ? 900 : now - first > 400 ? 300 : 60;
-    if (this.format === size) {
-      const largest = Math.max(4, ...series.flatMap(({data}) => data.map(({y}) => y || 0)));
-      scales.y.ticks.stepSize = 2 ** Math.ceil(Math.log2(largest / 4));
-    }
     scales.x.ticks.color = scales.y.ticks.color = plugins.legend.labels.color = color('--muted');
     scales.y.grid.color = color('--line');
     this.chart.data.datasets = series.map((each, i) => {

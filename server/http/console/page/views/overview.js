@@ -153,6 +153,20 @@ function memberRow(overview, member) {
 }
 
 /** @param {Message[]} members */
+function lastHour(members) {
+  const rows = members.filter(({vitals}) => vitals && vitals.last_hour).map((member) => {
+    const hour = member.vitals.last_hour;
+    const trouble = (/** @type {number} */ times) => times ? badge(count(times), 'warn') : '0';
+    return [nameOf(member), duration(Number(hour.uptime_seconds || 0)), count(hour.restarts),
+      trouble(hour.crashes), count(hour.elections), trouble(hour.disk_stalls),
+      hour.slowest_sync_seconds ? `≤ ${duration(hour.slowest_sync_seconds)}` : 'none'];
+  });
+  return table(
+    ['Member', '#Uptime', '#Restarts', '#Crashes', '#Elections', '#Disk stalls', '#Slowest sync'],
+    rows, 'No member reports it.');
+}
+
+/** @param {Message[]} members */
 function backups(members) {
   const all = members.map(({vitals}) => vitals && vitals.backup).filter(Boolean);
   if (all.length === 0) {
@@ -213,7 +227,8 @@ export function showOverview(_, signal) {
     const headings =
       ['Member', 'Role', '#Priority', 'Version', '#Lag', '#Disk sync', 'Size', 'Memory'];
     const rows = overview.members.map((/** @type {Message} */ each) => memberRow(overview, each));
-    return [card('Members', table(headings, rows, '')), plotCards,
+    return [card('Members', table(headings, rows, '')),
+      card('The last hour', lastHour(overview.members)), plotCards,
       card('Backups', backups(overview.members))];
   }, REFRESH_MS)];
 }

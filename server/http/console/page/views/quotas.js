@@ -58,7 +58,7 @@ function form() {
     const limits = {warn_only: warnOnly.checked};
     LIMITS.forEach(([field, title], i) => {
       const limit = parseSize(inputs[i].value || '0');
-      if (limit === null) throw new Error(`${title} must be a number, such as 5000 or 2GiB.`);
+      if (limit === null) throw new Error(`${title} must be a number, such as 5000 or 2GB.`);
       limits[field] = String(limit);
     });
     if (LIMITS.every(([field]) => limits[field] === '0')) throw new Error('Give a limit.');

@@ -181,7 +181,14 @@ void ProposalQueue::OnTick() {
 }
 
 void ProposalQueue::DropUnwanted() {
-  std::erase_if(unsent_, [this](const Proposal& unsent) { return !owner_->IsWanted(unsent.id); });
+  std::vector<uint64_t> awaited;
+  std::erase_if(unsent_, [this, &awaited](const Proposal& unsent) {
+    if (owner_->IsWanted(unsent.id)) return false;
+    if (owner_->IsAwaited(unsent.id)) awaited.push_back(unsent.id);
+    return true;
+  });
+  // Otherwise their requests would time out, and count as failures.
+  for (const uint64_t id : awaited) owner_->OnLost(id, Loss::kUnwanted);
 }
 
 uint64_t ProposalQueue::MemoryBytes() const {

@@ -8,16 +8,18 @@ namespace etcdd::server {
 absl::Span<const ConditionText> ConditionTexts() {
   using enum ConditionText::Severity;
   static constexpr std::string_view kRenew =
-      "Replace the file; the member needs no restart. If etcddutl init has made the cluster, run "
-      "`etcddutl init renew` on your workstation, and then the commands that it prints. Otherwise "
-      "see docs/security.md, \"Renewal\".";
+      "Check that the clocks are right, also on this machine. Replace the file; the member needs "
+      "no restart. If etcddutl init has made the cluster, run `etcddutl init renew` on your "
+      "workstation, and then the commands that it prints. Otherwise see docs/security.md, "
+      "\"Renewal\".";
   static constexpr std::string_view kFasterDisk =
       "Stop other work on that disk, or give the WAL a faster disk of its own (docs/operations.md, "
       "\"A slow disk\").";
   static constexpr std::string_view kFreeMemory =
-      "Raise the memory limit (docs/memory.md), or free what takes the most. For keys, stop the "
-      "client that adds them, find their prefix with `etcddutl du --depth 3`, and delete them with "
-      "`etcdctl del --prefix PREFIX`. Then run doctor again: it prints how to compact.";
+      "Raise the memory limit (docs/memory.md), or free what takes the most: revoke unused leases, "
+      "or delete unused users and roles. For keys, stop the client that adds them, find their "
+      "prefix with `etcddutl du --depth 3`, and delete them with `etcdctl del --prefix PREFIX`. "
+      "Then run doctor again: it prints how to compact.";
   // Scripts and alerts use the names, so they never change.
   static constexpr auto kTexts = std::to_array<ConditionText>({
       {"corruption_alarm", kCritical,
@@ -77,7 +79,8 @@ absl::Span<const ConditionText> ConditionTexts() {
        "and `etcddutl failover --env-file /etc/default/etcdd --dry-run`. If that names another "
        "member with more writes, use that one. Otherwise run `etcddutl failover --env-file "
        "/etc/default/etcdd`, and `systemctl start etcdd`. The member is then the only voter, and "
-       "lacks the writes that only the others had (docs/membership.md)."},
+       "lacks the writes that only the others had. With auto membership, they join it when they "
+       "start without data (docs/membership.md; for a standby, docs/sites.md)."},
       {"no_leader", kCritical,
        "The member has no leader, so its writes and linearizable reads fail.",
        "Fix the conditions above. Without any, an election takes a few seconds."},

@@ -62,7 +62,7 @@ class Diagnosis {
     for (const v1::MemberOverview& member : overview_.members()) CheckLinks(member);
     CheckQuorum();
     CheckClocks();
-    CheckElections();
+    AddNotesOnLastHour();
     CheckSettings();
     for (v1::MemberOverview& member : *overview_.mutable_members()) {
       *member.mutable_rejoin() = RejoinOf(member);
@@ -161,17 +161,10 @@ class Diagnosis {
     }
     overview_.set_failures_tolerated(
         static_cast<uint32_t>(std::max(working_.size(), needed) - needed));
-    if (working_.size() < needed) return;
-    // A full member that the cluster does not need sends its clients to the others.
-    for (v1::Condition& each : *overview_.mutable_conditions()) {
-      if (IsKind(each, kDiskFull) && !working_.contains(each.member_id())) {
-        each.set_severity(v1::Condition::WARNING);
-      }
-    }
   }
 
-  // Only a note, because an operator may have moved the leadership.
-  void CheckElections() {
+  // Only notes, because the cause may be a single power cut, or an operator who moves the leader.
+  void AddNotesOnLastHour() {
     uint32_t planned = 0;
     for (const v1::MemberOverview& member : overview_.members()) {
       const v1::LastHour& hour = member.vitals().last_hour();
@@ -180,6 +173,12 @@ class Diagnosis {
           (hour.restarts() - hour.crashes()) * (member.vitals().leader_priority() > 0 ? 2 : 1);
     }
     for (v1::MemberOverview& member : *overview_.mutable_members()) {
+      if (member.vitals().last_hour().crashes() > 0 && CountCrashes() >= kClusterCrashesMin &&
+          !HasCondition(overview_, kCrashesRepeat)) {
+        member.mutable_vitals()->add_notes(
+            "The last hour had several crashes. Unless you know their cause, read `journalctl -u "
+            "etcdd -p warning`.");
+      }
       if (member.vitals().last_hour().elections() < planned + kUnexplainedElectionsMin) continue;
       member.mutable_vitals()->add_notes(
           "The last hour had more elections than planned restarts explain. Unless you have moved "
@@ -330,10 +329,17 @@ bool HasCondition(const v1::OverviewResponse& overview, base::ConditionKind kind
 }
 
 bool RequestsFail(const v1::OverviewResponse& overview) {
-  // Another writer of the archive makes no request fail.
-  return std::ranges::any_of(overview.conditions(), [](const v1::Condition& each) {
+  int majority = 0;
+  for (const v1::MemberOverview& each : overview.members()) {
+    if (!each.is_learner())
+      majority += each.is_reachable() && !each.vitals().disk_is_full() ? 1 : -1;
+  }
+  // Another writer of the archive makes no request fail. Neither does a full member that the
+  // cluster does not need: it sends its clients to the others.
+  return std::ranges::any_of(overview.conditions(), [majority](const v1::Condition& each) {
     return each.severity() == v1::Condition::CRITICAL &&
-           !IsKind(each, base::ConditionKind::kBackupTwoClusters);
+           !IsKind(each, base::ConditionKind::kBackupTwoClusters) &&
+           !(majority > 0 && IsKind(each, base::ConditionKind::kDiskFull));
   });
 }
 

@@ -120,10 +120,14 @@ std::string CompletedRemedy(const v1::OverviewResponse& overview, const v1::Memb
   }
   if ((is(kCertificateExpired) || is(kCertificateExpiresSoon)) &&
       MemberHas(overview, member.id(), kClockSkew)) {
-    return "Its clock is wrong, so first follow the remedy of clock_skew.";
+    return "Its clock is wrong, so first follow the remedy of clock_skew. " + remedy;
   }
   if (history.revision() == 0) return remedy;  // earlier releases do not tell it
-  if (is(kKeyMemoryFull) || is(kKeyMemoryAlmostFull)) return FullMemoryRemedy(history, remedy);
+  // A compaction frees no leases and no users.
+  if ((is(kKeyMemoryFull) || is(kKeyMemoryAlmostFull)) &&
+      absl::StrContains(condition.detail(), "keys and their history take the most")) {
+    return FullMemoryRemedy(history, remedy);
+  }
   if (is(kDatabaseAlmostFull)) return FullDatabaseRemedy(history);
   if (is(kNoSpaceAlarm) && QuotaExplainsAlarm(overview, member)) {
     return FullDatabaseRemedy(history) +
@@ -162,7 +166,8 @@ std::string FirewallRemedy(const v1::OverviewResponse& overview, uint64_t member
       sources.insert(address->host);
     }
   }
-  return absl::StrCat(" If a firewall on ", target.host, " blocks its peer port, run `",
+  return absl::StrCat(" If a firewall on ", target.host, " is the cause, open TCP port ",
+                      target.port, " to the other members. With iptables, run `",
                       absl::StrContains(target.host, ':') ? "ip6tables" : "iptables",
                       " -I INPUT -p tcp -s ", absl::StrJoin(sources, ","), " --dport ", target.port,
                       " -j ACCEPT` there, and add that rule to the firewall's configuration.");

@@ -30,8 +30,7 @@ Gravity GravityOf(const v1::Condition& condition, bool is_of_learner, bool lacks
     // A cause is as grave as its effect.
     return lacks_leader ? Gravity::kOutage : Gravity::kLostVoter;
   }
-  if (!is_of_learner && IsAnyKind(condition, {kDiskFull, kPeerConnectFails}))
-    return Gravity::kLostVoter;
+  if (!is_of_learner && IsKind(condition, kPeerConnectFails)) return Gravity::kLostVoter;
   const bool risks_data =
       IsAnyKind(condition, {kStandbyCorrupt, kBackupFails, kBackupDamaged, kBackupNotRestorable,
                             kBackupLeftBehind, kPeerPortOpen, kForceFlagSet});
@@ -66,7 +65,7 @@ std::string DescribeState(const v1::OverviewResponse& overview) {
   };
   const v1::Answer::Verdict failure = overview.answers().failure().verdict();
   const std::string no_spare = failure == v1::Answer::NO ? " No member may fail." : "";
-  if (has(v1::Condition::CRITICAL)) {
+  if (RequestsFail(overview) || HasCondition(overview, base::ConditionKind::kBackupTwoClusters)) {
     const bool is_split =
         !RequestsFail(overview) || HasCondition(overview, base::ConditionKind::kTwoClusters);
     return (is_split ? "Two clusters run." : "Requests fail on some or all members.") + no_spare;
@@ -75,7 +74,8 @@ std::string DescribeState(const v1::OverviewResponse& overview) {
   std::string may_fail = absl::StrCat(spare == 0 ? "no" : std::to_string(spare),
                                       spare > 1 ? " members" : " member", " may fail.");
   if (failure == v1::Answer::NOT_CHECKED) may_fail = "it is not known whether a member may fail.";
-  if (has(v1::Condition::WARNING)) return "The cluster needs attention; " + may_fail;
+  if (has(v1::Condition::CRITICAL) || has(v1::Condition::WARNING))
+    return "The cluster needs attention; " + may_fail;
   if (overview.conditions().empty()) return "All is well; " + may_fail;
   return "It is not known whether all is well." + no_spare;
 }

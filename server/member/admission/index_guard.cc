@@ -182,8 +182,7 @@ const char* IndexGuard::Advice() const {
   return lease_bytes_ > key_bytes
              ? "leases take the most: revoke unused ones (`etcdctl lease list`)"
              : "keys and their history take the most: delete unused keys and compact, with one "
-               "more "
-               "write before the compaction";
+               "more write before the compaction";
 }
 
 std::string IndexGuard::Describe() const {

@@ -17,8 +17,7 @@ from doctor_case import names, without_machine_noise
 from manual import machine, reader
 
 SETTINGS = {"ETCD_QUOTA_BACKEND_BYTES": 32 << 20, "ETCD_MEMORY_LIMIT_BYTES": 128 << 20,
-            "LD_PRELOAD": "/usr/local/bin/slow_clock.so", "SLOW_CLOCK_SECONDS": -20,
-            "SLOW_CLOCK_WHILE_FILE": "/run/wrong-clock"}
+            "LD_PRELOAD": "/usr/local/bin/slow_clock.so", "SLOW_CLOCK_FILE": "/run/clock"}
 # Five new keys of 60 kB, which take little space on disk.
 LEAK = ("{ echo; for i in 1 2 3 4 5; do printf 'put /leak/%s/%s%060000d v\\n' "
         "$((++leaked % 4)) $SRANDOM 0; done; echo; echo; } | etcdctl txn")
@@ -38,6 +37,7 @@ class IncidentsTest(unittest.TestCase):
                                   for name in ("desk", "m1", "m2", "m3")]
         for m in cls.desk, *cls.members:
             cls.addClassCleanup(m.switch_off)
+            m.write("/run/clock", "0")
         cls.desk.write("etcdd_1.deb", "")
         cls.desk.do("install -d -m 700 -o etcdd /mnt/backup")
         cls.run_steps("etcddutl init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --dir 'the shop' "
@@ -204,8 +204,10 @@ class IncidentsTest(unittest.TestCase):
     def test_10_a_clock_jump(self):
         m = self.members[2]
         m.write("/usr/local/bin/timedatectl",
-                '#!/bin/sh\n[ "$*" = "set-ntp true" ] && rm /run/wrong-clock\n', 0o755)
-        m.write("/run/wrong-clock", "")
+                '#!/bin/sh\n[ "$*" = "set-ntp true" ] && mv /run/right /run/clock\n', 0o755)
+        m.write("/run/right", "0")
+        m.write("/run/wrong", "-20")
+        m.do("mv /run/wrong /run/clock")
         m.do(*commands_in(self.first("clock_skew", "'m3'")))
         self.assert_over()
 

@@ -99,7 +99,7 @@ TEST_F(HealthReportTest, TheFirstLineNamesEachNo) {
   EXPECT_EQ(Report().summary(),
             "All is well; 1 member may fail. But there is no restore if all disks are lost.");
   VitalsOf(2).mutable_rejoin()->set_answer(v1::Rejoin::NO);
-  Add(kDiskFull);
+  Add(kDiskStalled);
   EXPECT_EQ(Report().summary(),
             "Requests fail on some or all members. No member may fail. A member that loses its "
             "disk does not come back, and there is no restore if all disks are lost.");

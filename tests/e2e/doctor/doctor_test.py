@@ -1,8 +1,10 @@
 """What `etcddutl doctor` prints, to whom, and about which servers."""
 
+import contextlib
 import pathlib
 import re
 import shutil
+import signal
 import time
 import unittest
 
@@ -37,7 +39,8 @@ class DoctorTest(DoctorCase):
                          "\nMembers that may fail: 1\n  Evidence: 3 of 3 voters .*\n"
                          "A member that loses its disk comes back: no .m0, m1, m2: without .*\n"
                          "Restore if all disks are lost: no .no member uploads .*\n"
-                         "etcdd versions: .*\n$")
+                         "etcdd versions: .*\nThe last hour:\n +UPTIME .*\n(.* m[012]\n){3}"
+                         "(Note on .* elections .*\n)?$")
         lost.kill()
         report = self.report_where(lambda report: names(report) == ["member_unreachable"], asked)
         condition = report["conditions"][0]
@@ -49,7 +52,7 @@ class DoctorTest(DoctorCase):
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stdout, "^The cluster needs attention; no member may fail. A .*\n"
                          "Members that may fail: 0\n  Evidence: at most 2 of 3 .*\n.*\n.*\n"
-                         "etcdd versions: m[01] [^ ]+, m[01] [^ ]+\n\n"
+                         "etcdd versions: m[01] [^ ]+, m[01] [^ ]+\nThe last hour:\n(.+\n)+\n"
                          f"WARNING member_unreachable on m2 since {condition['since']}\n"
                          "  Cause:  .*\n  Detail: .*refused\n  Remedy: .*\n$")
 
@@ -100,6 +103,7 @@ class DoctorTest(DoctorCase):
             self.clients[leader].MoveLeader(api.message("MoveLeaderRequest")(
                 targetID=self.clients[target].status().header.member_id), timeout=20)
             self.assertNotIn("requests_time_out", names(self.doctor(leader)))
+        self.assertIn("more elections", str(self.doctor(leader)["member_notes"]))
 
     def test_nobody_answers(self):
         report = self.doctor(self.member())
@@ -239,6 +243,47 @@ class DoctorTest(DoctorCase):
                        "--to-file", f"{m.scratch}/{end}.db")
             self.assertIn(f"restored revision {expected} ", done.stdout + done.stderr)
         self.assertIn("near a restart", report["evidence"]["restore"])
+
+    def test_the_period_of_a_busy_member_is_in_whole_seconds(self):
+        url = f"file://{self.other_disk()}"
+        m = self.member(f"--backup-url={url}").start()
+        client = self.client(m)
+        report = self.report_where(lambda report: client.put(b"k", b"") and all(
+            re.fullmatch(r"[^.]+Z", report["restore"][end]) for end in ("from", "to")), m)
+        for end in "from", "to":
+            done = utl("backup", "restore", url, "--time", report["restore"][end],
+                       "--to-file", f"{m.scratch}/{end}.db")
+            self.assertEqual(done.returncode, 0, done)
+
+    def test_planned_restarts_raise_no_alarm(self):
+        m = self.member().start()
+        for _ in range(3):
+            m.terminate()
+            m.start()
+        report = self.is_silent(m)
+        hour, = report["last_hour"]
+        self.assertEqual((hour["restarts"], hour["crashes"], report["member_notes"]), (3, 0, []))
+
+    def test_a_write_that_is_cancelled_before_an_election_is_no_timeout(self):
+        cluster = self.started(3)
+
+        def is_not_counted():
+            """On a busy machine, the election may outlast the request's own timeout."""
+            leader = self.leader_of(cluster)
+            m = next(m for m in cluster.members if m is not leader)
+
+            def proposals(kind):
+                return re.search(f"\netcd_server_proposals_{kind} (.*)",
+                                 fetch(m.port, "/metrics")[2])[1]
+            failed = proposals("failed_total")
+            leader.signal(signal.SIGSTOP)
+            with contextlib.suppress(grpc.RpcError):
+                self.clients[m].put(b"k", b"", timeout=0.2)
+            leader.kill()
+            self.until("the write's end", lambda: proposals("pending") == "0")
+            leader.start()
+            return proposals("failed_total") == failed
+        self.assertTrue(any(is_not_counted() for _ in range(3)))
 
     def test_the_others_do_not_vouch_for_the_backup_of_a_restarted_member(self):
         share, key = self.other_disk(), pathlib.Path(self.member().scratch, "key")

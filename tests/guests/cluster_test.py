@@ -11,6 +11,7 @@ class ClusterTest(guest_case.GuestTest):
         self.nas()
         for m in machines:
             self.mount_share(m)
+            m.write(".bashrc", "export ETCDD_WAIT_SECONDS=400\n")
         self.follow("README.md", "Three machines", desk)
         desk.insist("etcdctl put greeting hello")
 
@@ -23,8 +24,31 @@ class ClusterTest(guest_case.GuestTest):
         machines[1].do("curl -sf 127.0.0.1:2381/readyz/serializable_read")
 
         processes = [m.do("pgrep -x etcdd") for m in machines]
+        self.follow(_PAGE, "Add a client", desk)
+        desk.do("cp -r cluster/app given")
         self.follow(_PAGE, "Renew the certificates", desk)
+        as_app = "curl -sf --noproxy '*' --cacert ca.crt --cert client.crt --key client.key"
+        asks = [f"(cd given && {as_app} https://{m.ip}:2379/version)" for m in machines]
+        desk.insist(" && ".join(asks))
+        self.follow(_PAGE, "Revoke a client", desk)
+        desk.do(" && ".join(f"! {ask}" for ask in asks))
         self.assertEqual([m.do("pgrep -x etcdd") for m in machines], processes)
+
+        # A bad edit stops at the first member, which serves again.
+        desk.do("sed -i '$a ETCD_KEY_FILE=/etc/etcdd/absent' cluster/*/etcdd.env")
+        code, output = desk.run("etcddutl init renew | grep '^  ' >steps && sh steps")
+        self.assertNotEqual(code, 0)
+        self.assertIn("m1 exited at its start. It runs with its earlier files again", output)
+        machines[0].do("systemctl is-active etcdd && ! grep absent /etc/default/etcdd")
+        self.assertEqual([m.do("pgrep -x etcdd") for m in machines[1:]], processes[1:])
+        desk.do("sed -i '$d' cluster/*/etcdd.env")
+
+        # systemd skips a file with U+FFFE, although that is UTF-8.
+        for damage in r"printf 'A=\xef\xbf\xbe\n' >>", ": >":
+            machines[0].do(f"{damage} /etc/default/etcdd && ! systemctl restart etcdd")
+        machines[0].insist("journalctl -u etcdd | grep 'is damaged or lacks ETCD_'")
+        desk.do("sh steps")
+        machines[0].insist("systemctl is-active etcdd")
 
         with desk.writing() as writer:
             for m in machines:

@@ -18,9 +18,10 @@ struct Request {
   std::string dir = "cluster";  // not empty, and without a final slash
   int days = 730;               // how long new certificates are valid
   MemberArguments members;
-  std::vector<std::string> sans;  // more hosts for each new member's certificate
+  std::vector<std::string> sans;  // more hosts for the members' new certificates
   ClusterOptions cluster;
-  std::string name;  // of the client to add, or the member to remove
+  std::string name;  // of the client to add or revoke, or the member to remove
+  std::string step;  // of a rotation: trust, issue or finish
   bool omits_common_name = false;
   std::vector<std::string> only;  // the folders to renew; empty means all
 };
@@ -28,7 +29,22 @@ struct Request {
 absl::StatusOr<std::string> CreateCluster(const Request& request);
 absl::StatusOr<std::string> AddMember(const Request& request);
 absl::StatusOr<std::string> RemoveMember(const Request& request);
+
+// --- client_actions.cc
+
 absl::StatusOr<std::string> AddClient(const Request& request);
+absl::StatusOr<std::string> RevokeClient(const Request& request);
+
+// --- ca_actions.cc
+
 absl::StatusOr<std::string> RenewCertificates(const Request& request);
+absl::StatusOr<std::string> RotateCa(const Request& request);
+// Completes a directory that has only copies of the members' files. That begins a rotation.
+absl::StatusOr<std::string> RebuildDirectory(const Request& request);
+
+// --- verify.cc
+
+// `dir` is a member's folder. Compares it with the files that are installed on this machine.
+absl::StatusOr<std::string> VerifyFolder(const Request& request);
 
 }  // namespace etcdd::utl::init

@@ -1,10 +1,14 @@
 #include "cmd/etcddutl/init/certificates.h"
 
+#include <arpa/inet.h>
 #include <openssl/ec.h>
+#include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
+#include <ctime>
 #include <memory>
 #include <set>
 
@@ -16,6 +20,7 @@
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/pem.h"
 
 namespace etcdd::utl::init {
 namespace {
@@ -23,6 +28,8 @@ namespace {
 constexpr char kOrganization[] = "etcdd";
 constexpr int kCaDays = 7305;  // twenty years
 constexpr absl::Duration kDay = absl::Hours(24);
+
+using IntegerPtr = std::unique_ptr<ASN1_INTEGER, net::OpensslFree<ASN1_INTEGER_free>>;
 
 absl::Status OpensslFailed(const char* task) {
   return absl::InternalError(absl::StrCat("OpenSSL cannot ", task, ": ", net::TakeOpensslError()));
@@ -37,8 +44,48 @@ absl::StatusOr<std::string> PemText(Write write) {
   return std::string(data, size);
 }
 
-absl::StatusOr<std::string> ToPem(const X509* certificate) {
-  return PemText([&](BIO* out) { return PEM_write_bio_X509(out, certificate); });
+std::string BytesOf(const ASN1_STRING* text) {
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
+          static_cast<size_t>(ASN1_STRING_length(text))};
+}
+
+std::vector<Host> HostsOf(const X509* certificate) {
+  const std::unique_ptr<GENERAL_NAMES, net::OpensslFree<GENERAL_NAMES_free>> names(
+      static_cast<GENERAL_NAMES*>(
+          X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+  std::vector<Host> hosts;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
+    if (name->type == GEN_DNS) hosts.push_back({BytesOf(name->d.dNSName), false});
+    const std::string ip = name->type == GEN_IPADD ? BytesOf(name->d.iPAddress) : "";
+    if (ip.size() != sizeof(in_addr) && ip.size() != sizeof(in6_addr)) continue;
+    char text[INET6_ADDRSTRLEN];
+    const int family = ip.size() == sizeof(in_addr) ? AF_INET : AF_INET6;
+    hosts.push_back({inet_ntop(family, ip.data(), text, sizeof text), true});
+  }
+  return hosts;
+}
+
+std::string AltNamesText(const std::vector<Host>& hosts) {
+  std::set<std::string> names;
+  for (const Host& host : hosts) names.insert((host.is_ip ? "IP:" : "DNS:") + host.text);
+  return absl::StrJoin(names, ",");
+}
+
+absl::StatusOr<Certificate> Describe(X509* x509) {
+  Certificate out;
+  X509_up_ref(x509);
+  out.x509 = net::X509Ptr(x509);
+  ETCDD_ASSIGN_OR_RETURN(out.pem, PemText([&](BIO* to) { return PEM_write_bio_X509(to, x509); }));
+  out.serial = BytesOf(X509_get0_serialNumber(x509));
+  out.public_key = BytesOf(X509_get0_pubkey_bitstr(x509));
+  const X509_NAME* const subject = X509_get_subject_name(x509);
+  if (const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); at >= 0) {
+    out.common_name = BytesOf(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+  }
+  out.hosts = HostsOf(x509);
+  out.is_for_client = (X509_get_extended_key_usage(x509) & XKU_SSL_CLIENT) != 0;
+  return out;
 }
 
 absl::StatusOr<KeyPair> ToPem(const net::CertificateAndKey& pair) {
@@ -46,7 +93,7 @@ absl::StatusOr<KeyPair> ToPem(const net::CertificateAndKey& pair) {
     return PEM_write_bio_PrivateKey(out, pair.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
   };
   KeyPair pem;
-  ETCDD_ASSIGN_OR_RETURN(pem.certificate, ToPem(pair.leaf.get()));
+  ETCDD_ASSIGN_OR_RETURN(pem.certificate, Describe(pair.leaf.get()));
   ETCDD_ASSIGN_OR_RETURN(pem.key, PemText(write_key));
   return pem;
 }
@@ -100,7 +147,60 @@ absl::Status SignAs(const net::CertificateAndKey& ca, X509* certificate) {
   return absl::OkStatus();
 }
 
+bool AddRevoked(X509_CRL* list, const std::string& serial, ASN1_TIME* time) {
+  const IntegerPtr number(ASN1_INTEGER_new());
+  X509_REVOKED* const entry = X509_REVOKED_new();
+  const bool is_added =
+      number != nullptr && entry != nullptr &&
+      ASN1_STRING_set(number.get(), serial.data(), static_cast<int>(serial.size())) == 1 &&
+      X509_REVOKED_set_serialNumber(entry, number.get()) == 1 &&
+      X509_REVOKED_set_revocationDate(entry, time) == 1 && X509_CRL_add0_revoked(list, entry) == 1;
+  if (!is_added) X509_REVOKED_free(entry);
+  return is_added;
+}
+
 }  // namespace
+
+bool Certificate::IsSignedBy(const Certificate& ca) const {
+  const bool is_signed = X509_verify(x509.get(), X509_get0_pubkey(ca.x509.get())) == 1;
+  ERR_clear_error();
+  return is_signed;
+}
+
+bool Certificate::IsValidAt(absl::Time time) const {
+  const std::time_t seconds = absl::ToTimeT(time);
+  return ASN1_TIME_cmp_time_t(X509_get0_notBefore(x509.get()), seconds) <= 0 &&
+         ASN1_TIME_cmp_time_t(X509_get0_notAfter(x509.get()), seconds) >= 0;
+}
+
+absl::StatusOr<Certificate> CertificateFromPem(const std::string& text) {
+  const std::vector<base::PemBlock> blocks = base::DecodePem(text);
+  if (blocks.size() != 1) return BadInput("the text is not one PEM block");
+  const auto* bytes = reinterpret_cast<const unsigned char*>(blocks[0].bytes.data());
+  const net::X509Ptr x509(d2i_X509(nullptr, &bytes, std::ssize(blocks[0].bytes)));
+  if (x509 == nullptr) return OpensslFailed("read a certificate");
+  return Describe(x509.get());
+}
+
+absl::StatusOr<std::vector<Certificate>> ReadCertificates(const std::string& path) {
+  const auto loaded = net::LoadAuthorities(*base::NewPosixFileSystem(), path);
+  if (!loaded.ok()) return BadInput(loaded.status().message(), ". Put the original back");
+  if (loaded->empty()) return BadInput(path, " has no valid certificate. Put the original back");
+  std::vector<Certificate> all;
+  for (const net::X509Ptr& each : *loaded) {
+    ETCDD_ASSIGN_OR_RETURN(all.emplace_back(), Describe(each.get()));
+  }
+  return all;
+}
+
+absl::StatusOr<Certificate> ReadCertificate(const std::string& path) {
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<Certificate> all, ReadCertificates(path));
+  return all.front();
+}
+
+bool Includes(const std::vector<Certificate>& all, const Certificate& one) {
+  return std::ranges::find(all, one.pem, &Certificate::pem) != all.end();
+}
 
 absl::StatusOr<std::string> RandomHex(size_t bytes) {
   std::string random(bytes, '\0');
@@ -115,18 +215,24 @@ absl::StatusOr<CertificateAuthority> CertificateAuthority::Create() {
   ETCDD_ASSIGN_OR_RETURN(const std::string id, RandomHex(4));
   const net::ExtensionTexts extensions = {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
                                           {NID_key_usage, "critical,keyCertSign,cRLSign"}};
-  ETCDD_ASSIGN_OR_RETURN(auto own, DraftWithNewKey("etcdd CA " + id, kCaDays, extensions));
+  ETCDD_ASSIGN_OR_RETURN(auto own, DraftWithNewKey(kCaNamePrefix + id, kCaDays, extensions));
   ETCDD_RETURN_IF_ERROR(SignAs(own, own.leaf.get()));
-  return CertificateAuthority(std::move(own));
+  return Of(std::move(own));
+}
+
+absl::StatusOr<CertificateAuthority> CertificateAuthority::Of(net::CertificateAndKey own) {
+  ETCDD_ASSIGN_OR_RETURN(Certificate certificate, Describe(own.leaf.get()));
+  return CertificateAuthority(std::move(own), std::move(certificate));
 }
 
 absl::StatusOr<CertificateAuthority> CertificateAuthority::Load(const std::string& folder) {
   auto own = net::LoadCertificateAndKey(*base::NewPosixFileSystem(),
                                         base::JoinPath(folder, kCaCertificate),
                                         base::JoinPath(folder, kCaKey));
-  if (own.ok()) return CertificateAuthority(*std::move(own));
+  if (own.ok()) return Of(*std::move(own));
   return BadInput("cannot load the CA: ", own.status().message(), ". Put the cluster's ",
-                  kCaCertificate, " and ", kCaKey, " back into ", folder);
+                  kCaCertificate, " and ", kCaKey, " back into ", folder,
+                  ". If they are lost, run `etcddutl init rebuild`");
 }
 
 absl::StatusOr<KeyPair> CertificateAuthority::Export() const { return ToPem(own_); }
@@ -134,11 +240,8 @@ absl::StatusOr<KeyPair> CertificateAuthority::Export() const { return ToPem(own_
 absl::StatusOr<KeyPair> CertificateAuthority::IssueForServer(const std::string& name,
                                                              const std::vector<Host>& hosts,
                                                              int days) const {
-  std::set<std::string> names;
-  for (const Host& host : hosts) names.insert((host.is_ip ? "IP:" : "DNS:") + host.text);
   return Issue(
-      name, {{NID_ext_key_usage, "serverAuth"}, {NID_subject_alt_name, absl::StrJoin(names, ",")}},
-      days);
+      name, {{NID_ext_key_usage, "serverAuth"}, {NID_subject_alt_name, AltNamesText(hosts)}}, days);
 }
 
 absl::StatusOr<KeyPair> CertificateAuthority::IssueForClient(const std::string& user,
@@ -157,25 +260,55 @@ absl::StatusOr<KeyPair> CertificateAuthority::Issue(const std::string& common_na
   return ToPem(pair);
 }
 
-absl::StatusOr<std::string> CertificateAuthority::Renew(const std::string& path, int days) const {
-  constexpr char kRemedy[] = ". Put the original back, or choose the other folders with --only";
-  const auto certificates = net::LoadAuthorities(*base::NewPosixFileSystem(), path);
-  if (!certificates.ok()) {
-    return BadInput("cannot renew ", path, ": ", certificates.status().message(), kRemedy);
+absl::StatusOr<Certificate> CertificateAuthority::Renew(const Certificate& old,
+                                                        std::vector<Host> hosts, int days) const {
+  hosts.insert(hosts.end(), old.hosts.begin(), old.hosts.end());
+  net::ExtensionTexts changed;
+  if (AltNamesText(hosts) != AltNamesText(old.hosts)) {
+    changed.emplace_back(NID_subject_alt_name, AltNamesText(hosts));
   }
-  if (certificates->empty() || X509_verify(certificates->front().get(), own_.key.get()) != 1) {
-    return BadInput("the cluster's CA did not sign ", path, kRemedy);
-  }
-  const X509* const old = certificates->front().get();
+  const X509* const model = old.x509.get();
   ETCDD_ASSIGN_OR_RETURN(const auto renewed,
-                         Draft(X509_get0_pubkey(old), own_.key.get(), days, {}));
-  bool is_copied = X509_set_subject_name(renewed.get(), X509_get_subject_name(old)) == 1;
-  for (int i = 0; is_copied && i < X509_get_ext_count(old); ++i) {
-    is_copied = X509_add_ext(renewed.get(), X509_get_ext(old, i), -1) == 1;
+                         Draft(X509_get0_pubkey(model), own_.key.get(), days, changed));
+  bool is_copied = X509_set_subject_name(renewed.get(), X509_get_subject_name(model)) == 1;
+  for (int i = 0; is_copied && i < X509_get_ext_count(model); ++i) {
+    X509_EXTENSION* const extension = X509_get_ext(model, i);
+    if (X509_get_ext_by_OBJ(renewed.get(), X509_EXTENSION_get_object(extension), -1) >= 0) continue;
+    is_copied = X509_add_ext(renewed.get(), extension, -1) == 1;
   }
   if (!is_copied) return OpensslFailed("copy a certificate");
   ETCDD_RETURN_IF_ERROR(SignAs(own_, renewed.get()));
-  return ToPem(renewed.get());
+  return Describe(renewed.get());
+}
+
+absl::StatusOr<std::string> CertificateAuthority::SignList(
+    const net::RevokedSerials& serials) const {
+  const net::CrlPtr owner(X509_CRL_new());
+  X509_CRL* const list = owner.get();
+  const std::unique_ptr<ASN1_TIME, net::OpensslFree<ASN1_TIME_free>> now(
+      ASN1_TIME_set(nullptr, absl::ToTimeT(base::NewSystemClock()->Wall())));
+  // A list only grows, so its length can be its number.
+  const IntegerPtr number(ASN1_INTEGER_new());
+  const auto add = [&](const std::string& serial) { return AddRevoked(list, serial, now.get()); };
+  const bool is_signed =
+      list != nullptr && now != nullptr && number != nullptr &&
+      X509_CRL_set_version(list, X509_CRL_VERSION_2) == 1 &&
+      X509_CRL_set_issuer_name(list, X509_get_subject_name(own_.leaf.get())) == 1 &&
+      X509_CRL_set1_lastUpdate(list, now.get()) == 1 &&
+      X509_CRL_set1_nextUpdate(list, X509_get0_notAfter(own_.leaf.get())) == 1 &&
+      ASN1_INTEGER_set_uint64(number.get(), serials.size()) == 1 &&
+      X509_CRL_add1_ext_i2d(list, NID_crl_number, number.get(), 0, 0) == 1 &&
+      std::ranges::all_of(serials, add) && X509_CRL_sign(list, own_.key.get(), EVP_sha256()) > 0;
+  if (!is_signed) return OpensslFailed("sign a revocation list");
+  return PemText([&](BIO* out) { return PEM_write_bio_X509_CRL(out, list); });
+}
+
+bool CertificateAuthority::HasSignedList(const std::string& pem) const {
+  const net::BioPtr in(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+  const net::CrlPtr list(PEM_read_bio_X509_CRL(in.get(), nullptr, nullptr, nullptr));
+  const bool is_signed = list != nullptr && X509_CRL_verify(list.get(), own_.key.get()) == 1;
+  ERR_clear_error();
+  return is_signed;
 }
 
 }  // namespace etcdd::utl::init

@@ -21,7 +21,12 @@
 namespace etcdd::utl::init {
 namespace {
 
-constexpr char kGiveDir[] = ". Give --dir the directory that `etcddutl init` wrote";
+constexpr char kGiveDir[] =
+    ". Give --dir the directory that `etcddutl init` wrote. If it is lost, rebuild it as "
+    "docs/tls-cluster.md shows";
+constexpr char kInstallScriptText[] =
+#include <init_install_script.inc>
+    ;
 
 base::FileSystem& Disk() {
   static const std::unique_ptr<base::FileSystem> disk = base::NewPosixFileSystem();
@@ -51,6 +56,32 @@ absl::Status WriteFiles(const std::string& folder, const Files& files) {
 
 }  // namespace
 
+Files CaFolder(const KeyPair& pair) {
+  return {{kCaCertificate, pair.certificate.pem}, {kCaKey, pair.key}};
+}
+
+Files ClientFolder(const KeyPair& pair, const std::string& ca_certificate,
+                   const std::vector<MemberSettings>& cluster) {
+  return {{kCaCertificate, ca_certificate},
+          {kClientCertificate, pair.certificate.pem},
+          {kClientKey, pair.key},
+          {kClientSettings, ClientSettingsText(EndpointsOf(cluster))}};
+}
+
+Files MemberFolder(const KeyPair& pair, const MemberSettings& settings, Files files) {
+  files[kServerCertificate] = pair.certificate.pem;
+  files[kServerKey] = pair.key;
+  files[kMemberSettings] = MemberSettingsText(settings);
+  files[kInstallScript] = kInstallScriptText;
+  return files;
+}
+
+Files InFolder(const std::string& folder, const Files& files) {
+  Files moved;
+  for (const auto& [name, content] : files) moved[base::JoinPath(folder, name)] = content;
+  return moved;
+}
+
 absl::Status CreateFolder(const std::string& path, const Files& files) {
   if (struct stat found{}; lstat(path.c_str(), &found) == 0) {
     return BadInput(path, " exists, and init overwrites no secret. For a new cluster, give ",
@@ -76,10 +107,10 @@ absl::StatusOr<ClusterDirectory> ClusterDirectory::Open(const std::string& path)
   ClusterDirectory directory(path, std::move(lock));
   ETCDD_ASSIGN_OR_RETURN(directory.entries_, Disk().List(path));
   for (const std::string& name : directory.entries_) {
-    if (name != kAdminFolder && !CheckName(name).ok()) continue;
-    if (Disk().Exists(directory.PathOf(base::JoinPath(name, kMemberSettings)))) {
+    if (!CheckClientName(name).ok()) continue;
+    if (CheckName(name).ok() && directory.Has(base::JoinPath(name, kMemberSettings))) {
       ETCDD_RETURN_IF_ERROR(directory.ReadMember(name));
-    } else if (Disk().Exists(directory.PathOf(base::JoinPath(name, kClientSettings)))) {
+    } else if (directory.Has(base::JoinPath(name, kClientSettings))) {
       directory.clients_.push_back(name);
     }
   }
@@ -98,6 +129,58 @@ absl::Status ClusterDirectory::ReadMember(const std::string& name) {
   }
   members_.push_back(*std::move(settings));
   return absl::OkStatus();
+}
+
+std::vector<Holder> ClusterDirectory::Holders() const {
+  std::vector<Holder> all;
+  for (const Member& member : MembersOf(members_)) {
+    all.push_back({member.name, base::JoinPath(member.name, kServerCertificate),
+                   base::JoinPath(member.name, kServerKey), member});
+  }
+  for (const std::string& name : clients_) {
+    all.push_back({name, base::JoinPath(name, kClientCertificate), base::JoinPath(name, kClientKey),
+                   std::nullopt});
+  }
+  return all;
+}
+
+std::map<std::string, std::vector<server::Url>> ClusterDirectory::MembersWithoutFolder() const {
+  std::map<std::string, std::vector<server::Url>> urls;
+  for (const MemberSettings& each : members_) {
+    for (const auto& listed : each.config.initial_cluster) urls[listed.name] = listed.peer_urls;
+  }
+  for (const MemberSettings& each : members_) urls.erase(each.member.name);
+  return urls;
+}
+
+absl::Status ClusterDirectory::CheckNoFolderIsMissing() const {
+  const auto missing = MembersWithoutFolder();
+  if (missing.empty()) return absl::OkStatus();
+  return BadInput("the settings list ", ForTerminal(missing.begin()->first),
+                  ", but its folder is missing. Put the ",
+                  "folder back, or run `etcddutl init add` or `etcddutl init remove` for it");
+}
+
+bool ClusterDirectory::IsRotating() const { return Has(kNextCaPath); }
+
+absl::StatusOr<CertificateAuthority> ClusterDirectory::NewestCa() const {
+  if (!IsRotating()) return CertificateAuthority::Load(PathOf(kCaFolder));
+  ETCDD_ASSIGN_OR_RETURN(auto ca, CertificateAuthority::Load(PathOf(kNextCaPath)));
+  for (const Member& member : MembersOf(members_)) {
+    ETCDD_ASSIGN_OR_RETURN(const auto trusted, TrustedBy(member.name));
+    if (Includes(trusted, ca.certificate())) continue;
+    return BadInput(member.name, " does not trust the new CA. Run `etcddutl init rotate trust`");
+  }
+  return ca;
+}
+
+absl::StatusOr<std::vector<Certificate>> ClusterDirectory::TrustedBy(
+    const std::string& folder) const {
+  return ReadCertificates(PathOf(base::JoinPath(folder, kCaCertificate)));
+}
+
+bool ClusterDirectory::Has(const std::string& relative) const {
+  return Disk().Exists(PathOf(relative));
 }
 
 std::string ClusterDirectory::PathOf(const std::string& relative) const {
@@ -140,8 +223,28 @@ absl::Status ClusterDirectory::CheckUnused(const std::string& name) const {
   return absl::OkStatus();
 }
 
-absl::Status ClusterDirectory::Replace(const Files& files) const {
+absl::Status ClusterDirectory::Replace(Files files) const {
+  std::erase_if(files, [this](const auto& file) {
+    const absl::StatusOr<std::string> old = Read(file.first);
+    return old.ok() && *old == file.second;
+  });
   return WriteFiles(path_, files);
+}
+
+absl::Status ClusterDirectory::UpdateScripts() const {
+  Files files;
+  for (const MemberSettings& each : members_) {
+    files[base::JoinPath(each.member.name, kInstallScript)] = kInstallScriptText;
+  }
+  return Replace(std::move(files));
+}
+
+absl::Status ClusterDirectory::Delete(const std::string& relative) const {
+  const std::string parent = base::ParentOf(PathOf(relative));
+  ETCDD_ASSIGN_OR_RETURN(const std::string aside, NewHiddenFolder(parent, "init-unfinished"));
+  ETCDD_RETURN_IF_ERROR(Disk().Rename(PathOf(relative), aside));
+  ETCDD_RETURN_IF_ERROR(Disk().SyncDir(parent));
+  return Disk().RemoveTree(aside);
 }
 
 absl::StatusOr<std::string> ClusterDirectory::SetAside(const std::string& name) const {

@@ -6,12 +6,14 @@
 // Thread-compatible. All calls block.
 
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/settings.h"
 #include "server/base/disk/descriptor.h"
 
@@ -19,6 +21,22 @@ namespace etcdd::utl::init {
 
 // The content of each file, by its relative path.
 using Files = std::map<std::string, std::string>;
+
+// A member or a client. The paths are relative.
+struct Holder {
+  std::string name;
+  std::string certificate_file;
+  std::string key_file;
+  std::optional<Member> member;
+};
+
+Files CaFolder(const KeyPair& pair);
+Files ClientFolder(const KeyPair& pair, const std::string& ca_certificate,
+                   const std::vector<MemberSettings>& cluster);
+// Adds a member's own files to the shared `files`.
+Files MemberFolder(const KeyPair& pair, const MemberSettings& settings, Files files);
+// Puts `folder` before each path.
+Files InFolder(const std::string& folder, const Files& files);
 
 // Creates the folder durably. It fails if `path` exists.
 absl::Status CreateFolder(const std::string& path, const Files& files);
@@ -31,7 +49,18 @@ class ClusterDirectory {
   // Both are sorted by name. There is at least one member.
   const std::vector<MemberSettings>& members() const { return members_; }
   const std::vector<std::string>& clients() const { return clients_; }
+  std::vector<Holder> Holders() const;
+  // The peer URLs of each member that some settings list, but that has no folder.
+  std::map<std::string, std::vector<server::Url>> MembersWithoutFolder() const;
+  absl::Status CheckNoFolderIsMissing() const;
 
+  bool IsRotating() const;
+  // The CA for new certificates. During a rotation, it fails unless the members' folders trust it.
+  absl::StatusOr<CertificateAuthority> NewestCa() const;
+  absl::StatusOr<std::vector<Certificate>> TrustedBy(const std::string& folder) const;
+
+  const std::string& path() const { return path_; }
+  bool Has(const std::string& relative) const;
   std::string PathOf(const std::string& relative) const;
   absl::StatusOr<std::string> Read(const std::string& relative) const;
   // Returns the CA certificate and the secrets that all members share. It fails if they differ.
@@ -40,8 +69,12 @@ class ClusterDirectory {
   // Checks that a new folder can have this name.
   absl::Status CheckUnused(const std::string& name) const;
 
-  // Replaces each file atomically. Requires: none of them is a key or a secret file.
-  absl::Status Replace(const Files& files) const;
+  // Replaces each file atomically, unless it has that content already.
+  absl::Status Replace(Files files) const;
+  // Gives each member's folder the install script of this release.
+  absl::Status UpdateScripts() const;
+  // The folder disappears atomically.
+  absl::Status Delete(const std::string& relative) const;
   // Moves a folder to a hidden name, and returns its new path.
   absl::StatusOr<std::string> SetAside(const std::string& name) const;
 

@@ -48,6 +48,11 @@ void AddDays(CLI::App& command, Request& request) {
   AddNumber(command, "--days", request.days, kDaysMax, "Days until the new certificates expire");
 }
 
+void AddSans(CLI::App& command, Request& request) {
+  AddRepeated(command, "--san", "ADDRESS", request.sans,
+              "Add an address, such as a load balancer's, to each new server certificate");
+}
+
 void AddMemberArguments(CLI::App& command, Request& request) {
   command
       .add_option("MEMBER", request.members.members,
@@ -58,8 +63,7 @@ void AddMemberArguments(CLI::App& command, Request& request) {
               "Make this member a standby, which does not vote");
   AddRepeated(command, "--priority", "NAME=NUMBER", request.members.priorities,
               "Set this member's leader priority; the highest leads");
-  AddRepeated(command, "--san", "ADDRESS", request.sans,
-              "Add an address, such as a load balancer's, to each new server certificate");
+  AddSans(command, request);
   AddDays(command, request);
 }
 
@@ -144,7 +148,31 @@ void AddInitCommands(CLI::App& app, std::function<absl::Status()>& run) {
   CLI::App& renew =
       add(top, "renew", init::RenewCertificates, "Renew the certificates of members and clients");
   init::AddRepeated(renew, "--only", "NAME", request->only, "Renew only this member or client");
+  init::AddSans(renew, *request);
   init::AddDays(renew, *request);
+
+  add(top, "revoke", init::RevokeClient, "Lock out every certificate of a client")
+      .add_option("NAME", request->name, "Name of the client")
+      ->required();
+
+  CLI::App& rotate =
+      add(top, "rotate", init::RotateCa, "Replace the CA and all TLS keys, in three steps");
+  rotate.add_option("STEP", request->step, "First trust, then issue, then finish")
+      ->check(CLI::IsMember({"trust", "issue", "finish"}))
+      ->option_text(" ")
+      ->required();
+  init::AddDays(rotate, *request);
+
+  init::AddDays(add(top, "rebuild", init::RebuildDirectory,
+                    "Rebuild a lost directory from copies of the members' files"),
+                *request);
+
+  add(top, "verify", init::VerifyFolder,
+      "Check a member's folder on its machine, as install.sh does")
+      .get_option("--dir")
+      ->description("The member's folder")
+      ->default_str("")
+      ->required();
 
   top.require_subcommand(0, 1);
   top.callback([&top, &run, request, actions] {

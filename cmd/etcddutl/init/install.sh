@@ -4,17 +4,22 @@
 #   sh install.sh [PACKAGE.deb]
 #
 # Leave out the package if the service is installed already. You can run the script again at any
-# time. It overwrites no secret, and restarts the member only for new settings or a new program.
+# time. It restarts the member only for new settings or a new program. If that fails, it puts the
+# earlier files back. ETCDD_WAIT_SECONDS says how long a member may take to serve again.
 set -eu
 
 folder=$(dirname -- "$0")
 package=${1-}
 settings=/etc/default/etcdd
-# Two copies of $settings. One shows whether someone has edited that file. The other is written
-# last, so the run after an interrupted one still restarts the member.
+# Two copies of $settings. One shows this script and the unit whether that file has changed. The
+# other is written last, so the run after an interrupted one still restarts the member.
 installed=/etc/etcdd/.installed.env
 started=/etc/etcdd/.started.env
-secrets='server.key peer.secret backup.key backup.credentials'
+secrets='peer.secret backup.key backup.credentials'
+tls_files='ca.crt clients.crl server.key server.crt'
+wait_seconds=${ETCDD_WAIT_SECONDS:-60}
+# A member that did not serve may need the others first. This is only the time to see it exit.
+watch_seconds=2
 
 fail() {
   printf 'Error: %s\n' "$*" >&2
@@ -24,18 +29,42 @@ fail() {
 # Minimal systems lack cmp.
 same() { [ -e "$1" ] && [ -e "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
 
-setting() { sed -n "s/^$1=//p" "$folder/etcdd.env" | tail -n 1 | sed "s/^['\"]\(.*\)['\"]\$/\1/"; }
+# setting VARIABLE [FILE]
+setting() {
+  sed -n "s/[[:space:]]*\$//; s/^$1=//p" "${2-$folder/etcdd.env}" |
+    sed -n "s/^['\"]\(.*\)['\"]\$/\1/; \$p"
+}
+
+# The package's own file has only comments.
+has_settings() { grep -qs '^[[:space:]]*[^#;[:space:]]' $settings; }
 
 # Prints 0 if the member does not run.
 member_process() { systemctl show --value --property MainPID etcdd; }
 
 check_folder() {
-  for file in etcdd.env ca.crt server.crt $secrets; do
+  for file in etcdd.env ca.crt server.crt server.key $secrets; do
     case $file in
       backup.*) grep -q "^[A-Z_]*=/etc/etcdd/$file" "$folder/etcdd.env" || continue ;;
     esac
     [ -s "$folder/$file" ] || fail "$folder/$file is missing or empty. Copy the whole folder again."
   done
+}
+
+# verify_folder finds more, but the machine may not have that command yet.
+check_lines() {
+  value="(\"[^\"\\]*\"|'[^']*'|[^\"'[:space:]].*)?"
+  line=$(grep -anE -m 1 "^\s*(export\s|\w+\s*=$value\s+#)" "$folder/etcdd.env") || return 0
+  words=${line#*:}
+  fail "$folder/etcdd.env: line ${line%%:*} (${words%%=*}): systemd knows neither \`export\` nor" \
+    "a comment after a value. Write only VARIABLE=VALUE."
+}
+
+verify_folder() {
+  if etcddutl init --help 2>/dev/null | grep -q '^ *verify '; then
+    etcddutl init verify --dir "$folder" >/dev/null
+  else
+    echo "Note: the TLS files are not checked, because that needs an etcddutl newer than 1.2.0."
+  fi
 }
 
 check_address() {
@@ -46,16 +75,21 @@ check_address() {
     "Install the folder that was written for this machine."
 }
 
+check_secret_stays() {
+  [ ! -e "$folder/$1" ] || [ ! -e "/etc/etcdd/$1" ] || same "$folder/$1" "/etc/etcdd/$1" ||
+    fail "/etc/etcdd/$1 differs from $folder/$1, and this script overwrites no secret." \
+      "Check that this is the right folder. If the cluster's directory is lost, do not install a" \
+      "new one. docs/tls-cluster.md shows how to rebuild it, and how to change a secret."
+}
+
 check_nothing_is_lost() {
-  for file in $secrets; do
-    if [ -e "$folder/$file" ] && [ -e "/etc/etcdd/$file" ]; then
-      same "$folder/$file" "/etc/etcdd/$file" ||
-        fail "/etc/etcdd/$file differs from $folder/$file, and this script overwrites no secret." \
-          "Check that this is the right folder. To replace the installed file, move it away."
-    fi
-  done
-  # The package's own file has only comments.
-  if grep -qs '^[[:space:]]*[^#;[:space:]]' $settings; then
+  for file in $secrets; do check_secret_stays "$file"; done
+  # The same member of the same cluster gets a new key when the CA is rotated.
+  if [ ! -e /etc/etcdd/peer.secret ] || [ ! -e $installed ] ||
+    [ "$(setting ETCD_NAME $installed)" != "$name" ]; then
+    check_secret_stays server.key
+  fi
+  if has_settings; then
     same $settings $installed || same $settings "$folder/etcdd.env" ||
       fail "$settings has settings that this script did not install." \
         "Add those that you need to etcdd.env, and move $settings away."
@@ -105,16 +139,101 @@ check_backup_directory() {
       "and create that directory with this owner. The ID must be the same on all machines."
 }
 
-# The rename keeps a running member from reading a partly written file.
-put() {
-  install -m 640 -o root -g etcdd -- "$folder/$1" "$2.new"
-  sync "$2.new"
-  mv -f "$2.new" "$2"
-  sync "$(dirname "$2")"
+# copy SOURCE TARGET
+copy() { install -m 640 -o root -g etcdd -- "$1" "$2" && sync "$2"; }
+
+# stage FILE TARGET. All files are written before the first is renamed, so a full disk changes
+# nothing, and roll_back needs no space.
+stage() {
+  [ -e "$folder/$1" ] || return 0
+  if same "$folder/$1" "$2" && [ "$(stat -c '%a %U %G' "$2")" = '640 root etcdd' ]; then return; fi
+  targets="$targets $2"
+  rm -f "$2.earlier"
+  copy "$folder/$1" "$2.new"
+  [ ! -e "$2" ] || copy "$2" "$2.earlier"
+}
+
+# Renames each target's file with that suffix, so a running member reads no partly written file.
+switch_to() {
+  for target in $targets; do
+    [ ! -e "$target.$1" ] || mv -f "$target.$1" "$target"
+  done
+  sync /etc/etcdd /etc/default
+}
+
+put_files() {
+  for file in $secrets $tls_files; do stage "$file" "/etc/etcdd/$file"; done
+  stage etcdd.env $settings
+  stage etcdd.env $installed
+  # After an interrupted run, or in an emptied file, the present settings have never worked.
+  if [ -e $started ] && ! same $settings $started &&
+    { same $settings $installed || ! has_settings; }; then
+    targets="$targets $settings $installed"
+    copy $started $settings.earlier
+    copy $started $installed.earlier
+  fi
+  switch_to new
+}
+
+clean_up() {
+  for target in $targets; do rm -f "$target.new" "$target.earlier"; done
+}
+
+# With --force-confold, dpkg keeps the settings and asks no question.
+install_package() {
+  [ -n "$package" ] || return 0
+  ETCDD_DO_NOT_START=yes DEBIAN_FRONTEND=noninteractive \
+    apt-get install --yes -o Dpkg::Options::=--force-confold "$(realpath -- "$package")"
+}
+
+has_exited() {
+  case $(systemctl show --value --property SubState etcdd) in
+    auto-restart* | failed*) return 0 ;;
+    *) return 1 ;;
+  esac
+}
+
+# A service stays active when its cluster loses the quorum. So this asks the member, for longer than
+# an election takes. It uses bash, because minimal systems lack curl.
+has_no_leader() {
+  socket=$(setting ETCD_LISTEN_METRICS_URLS $started | tr -d '[]' |
+    sed -n 's|,.*||; s|^http://\(.*\):\([0-9]*\)$|/dev/tcp/\1/\2|p')
+  for _ in 1 2 3 4 5; do
+    # shellcheck disable=SC2016
+    timeout 5 bash -c 'exec 3<>"$0" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' \
+      "$socket" 2>/dev/null | grep -qx 'etcd_server_has_leader 0' || return 1
+    sleep 1
+  done
+}
+
+# Fails if the member exits. One that was serving must serve again, so that a loop over the machines
+# stops one member at a time.
+restart_member() {
+  if $was_serving; then
+    timeout --foreground "$wait_seconds" systemctl restart etcdd
+  else
+    systemctl restart --no-block etcdd || return
+    timeout --foreground $watch_seconds systemctl start etcdd || { [ $? = 124 ] && ! has_exited; }
+  fi
+}
+
+roll_back() {
+  set +e # nobody may be left to read the output
+  cause="$name did not serve within $wait_seconds s (ETCDD_WAIT_SECONDS)"
+  ! has_exited || cause="$name exited at its start"
+  journalctl -u etcdd -n 10 >&2 2>/dev/null
+  if [ -n "$targets" ]; then
+    switch_to earlier
+    restart_member && fail "$cause. It runs with its earlier files again. Find the cause with" \
+      "\`journalctl -u etcdd\`, and correct the folder."
+  fi
+  fail "$cause, and it does not serve with its earlier files either. Install no other member" \
+    "until it does. See \`systemctl status etcdd\`.${package:+ It may need the earlier package.}"
 }
 
 [ "$(id -u)" = 0 ] || fail "only root can install a member. Run the script with sudo."
 [ $# -le 1 ] || fail "the script takes one package, and got $#. Name the one to install."
+[ "$wait_seconds" -gt 0 ] 2>/dev/null || fail "ETCDD_WAIT_SECONDS must be a positive number."
 had_service=true
 systemctl cat etcdd >/dev/null 2>&1 || had_service=false
 if [ -n "$package" ]; then
@@ -124,6 +243,7 @@ elif ! $had_service; then
     "or install the tarball's service first."
 fi
 check_folder
+check_lines
 name=$(setting ETCD_NAME)
 check_address
 check_nothing_is_lost
@@ -138,40 +258,49 @@ id etcdd >/dev/null 2>&1 || systemd-sysusers --inline 'u etcdd 379 "etcdd" /var/
 
 install -d -m 755 /etc/default
 [ -d /etc/etcdd ] || install -d -m 755 /etc/etcdd
-for file in $secrets ca.crt server.crt; do
-  [ ! -e "$folder/$file" ] || put "$file" "/etc/etcdd/$file"
-done
-restart=false
-if ! { same "$folder/etcdd.env" $started && same $settings $started; }; then
-  restart=true
+has_new_settings=true
+if same "$folder/etcdd.env" $started && same $settings $started; then has_new_settings=false; fi
+targets=
+trap clean_up EXIT
+
+if $had_service; then
+  # The new program must check the folder, because only it knows a new setting.
+  install_package
+  verify_folder
+  put_files
+else
+  # The package comes after the settings, so it never starts a cluster of one without TLS.
+  put_files
+  install_package
+  verify_folder
 fi
-put etcdd.env $settings
-put etcdd.env $installed
+# A lost connection must not end the script between a failed restart and the rollback.
+trap '' HUP PIPE
 systemctl daemon-reload
 
-# The package comes after the settings, so it never starts a cluster of one without TLS. With
-# --force-confold, dpkg keeps the settings and asks no question.
-if [ -n "$package" ]; then
-  export ETCDD_DO_NOT_START=yes
-  DEBIAN_FRONTEND=noninteractive apt-get install --yes -o Dpkg::Options::=--force-confold \
-    "$(realpath -- "$package")"
-fi
-
+restart=false
+if $has_new_settings || has_exited; then restart=true; fi
 case $(readlink "/proc/$(member_process)/exe") in *' (deleted)') restart=true ;; esac
 
+state=$(systemctl is-active etcdd) || true
+was_serving=false
 if [ ! -e $started ] || ! $had_service; then
   [ ! -d /var/lib/etcdd/member ] ||
     echo "Note: /var/lib/etcdd has data. If $name does not join, see: systemctl status etcdd"
   systemctl enable etcdd
-  # A first start must not wait, because the cluster forms only when all members run.
-  systemctl restart --no-block etcdd
-elif [ "$(systemctl is-active etcdd)" = inactive ]; then
+  restart_member || fail "$name exited at its start. Find the cause with: journalctl -u etcdd"
+elif [ "$state" = inactive ]; then
   # It may be a voter of the old site after a failover.
   echo "Note: $name was stopped, and stays so. To start it, run: systemctl enable --now etcdd"
 elif $restart; then
-  # This waits, so that a loop over the machines stops one member at a time.
-  echo "Restarting $name, because its settings or its program have changed."
-  systemctl restart etcdd
+  if [ "$state" = active ] && ! has_no_leader; then was_serving=true; fi
+  echo "Restarting $name, because its settings or its program have changed." || true
+  restart_member || roll_back
+  $was_serving || echo "Note: $name was not serving, so the script has not waited for it."
 fi
-put etcdd.env $started
+if $has_new_settings; then
+  copy "$folder/etcdd.env" $started.new
+  mv -f $started.new $started
+  sync /etc/etcdd
+fi
 echo "Installed $name. To read its log, run: journalctl -u etcdd"

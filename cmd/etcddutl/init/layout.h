@@ -7,9 +7,18 @@ namespace etcdd::utl::init {
 
 inline constexpr char kCaFolder[] = "ca";
 inline constexpr char kAdminFolder[] = "admin";
+// As root, the administrator keeps full access when authentication is enabled.
+inline constexpr char kAdminUser[] = "root";
 
 inline constexpr char kCaCertificate[] = "ca.crt";  // in every folder
 inline constexpr char kCaKey[] = "ca.key";
+inline constexpr char kRevocationList[] = "clients.crl";  // also in each member's folder
+
+inline constexpr char kRecordPath[] = "ca/issued.pem";
+// This folder holds the new CA, and exists only during a rotation.
+inline constexpr char kNextCaPath[] = "ca/next";
+// The manual of release 1.2.0 had `openssl ca` keep its revocations here.
+inline constexpr char kOpensslDatabasePath[] = "ca/revoked.txt";
 
 // A member's folder.
 inline constexpr char kMemberSettings[] = "etcdd.env";

@@ -92,6 +92,17 @@ absl::Status SetPriorities(const std::vector<std::string>& texts, std::vector<Me
   return absl::OkStatus();
 }
 
+absl::Status CheckFolderName(const std::string& name, const char* marks, const char* marks_text) {
+  if (!IsWord(name, marks)) {
+    return BadInput(Quoted(name), " is not a valid name. Use 1 to ", kWordBytesMax,
+                    " ASCII letters and digits, with ", marks_text, " between them");
+  }
+  if (absl::EqualsIgnoreCase(name, kCaFolder) || absl::EqualsIgnoreCase(name, kAdminFolder)) {
+    return BadInput("init uses the name ", name, " for a folder of its own. Choose another name");
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 bool Host::IsLoopback() const {
@@ -101,14 +112,12 @@ bool Host::IsLoopback() const {
 std::string Host::InUrl() const { return absl::StrContains(text, ':') ? "[" + text + "]" : text; }
 
 absl::Status CheckName(const std::string& name) {
-  if (!IsWord(name, "-_.")) {
-    return BadInput(Quoted(name), " is not a valid name. Use 1 to ", kWordBytesMax,
-                    " ASCII letters and digits, with -, _ or . between them");
-  }
-  if (absl::EqualsIgnoreCase(name, kCaFolder) || absl::EqualsIgnoreCase(name, kAdminFolder)) {
-    return BadInput("init uses the name ", name, " for a folder of its own. Choose another name");
-  }
-  return absl::OkStatus();
+  return CheckFolderName(name, "-_.", "-, _ or .");
+}
+
+absl::Status CheckClientName(const std::string& name) {
+  if (name == kAdminFolder) return absl::OkStatus();
+  return CheckFolderName(name, "-_.@+:", "@, +, :, -, _ or .");
 }
 
 absl::StatusOr<Host> ParseHost(const std::string& text) {
@@ -119,6 +128,18 @@ absl::StatusOr<Host> ParseHost(const std::string& text) {
   if (IsDnsName(text)) return Host{absl::AsciiStrToLower(text), false};
   return BadInput(Quoted(text), " is not an IP address or a DNS name. Write it like 10.0.0.1, ",
                   "fd00::1 or m1.example.com, without a scheme, a port or a zone");
+}
+
+absl::StatusOr<std::vector<Host>> ParseSans(const std::vector<std::string>& texts) {
+  std::vector<Host> hosts;
+  for (const std::string& text : texts) {
+    if (text.starts_with("*.") && IsDnsName(text.substr(2))) {
+      hosts.push_back({absl::AsciiStrToLower(text), false});
+    } else {
+      ETCDD_ASSIGN_OR_RETURN(hosts.emplace_back(), ParseHost(text));
+    }
+  }
+  return hosts;
 }
 
 absl::StatusOr<std::vector<Member>> ParseMembers(const MemberArguments& arguments) {

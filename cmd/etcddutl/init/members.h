@@ -42,11 +42,15 @@ struct MemberArguments {
   std::vector<std::string> priorities;  // NAME=NUMBER
 };
 
-// Checks the name of a member or a client, which is also the name of its folder.
+// Checks the name of a member, which is also the name of its folder.
 absl::Status CheckName(const std::string& name);
+// Also accepts kAdminFolder, and users such as alice@example.com.
+absl::Status CheckClientName(const std::string& name);
 
 // Accepts an IP address or a DNS name, without a scheme or a port.
 absl::StatusOr<Host> ParseHost(const std::string& text);
+// Also accepts wildcards such as *.example.com, which are only for certificates.
+absl::StatusOr<std::vector<Host>> ParseSans(const std::vector<std::string>& texts);
 
 absl::StatusOr<std::vector<Member>> ParseMembers(const MemberArguments& arguments);
 

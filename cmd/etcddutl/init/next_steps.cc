@@ -12,7 +12,7 @@
 namespace etcdd::utl::init {
 namespace {
 
-constexpr char kEachRestarts[] = "Each command restarts one member, so stop if one fails:\n";
+constexpr char kEachRestarts[] = "This restarts one member at a time, and stops if one fails:\n";
 constexpr char kWithoutPackage[] =
     "If a machine has the service etcdd already, leave out the package.\n";
 
@@ -29,7 +29,8 @@ std::string InstallCommands(const std::string& dir, const std::vector<Member>& m
   for (const Member& member : members) {
     absl::StrAppend(&text, "  scp -r ", PathWord(dir, member.name), package, " ",
                     base::ShellWord("root@" + member.host.InUrl() + ":"), " && ssh root@",
-                    member.host.text, " sh ", member.name, "/", kInstallScript, package, "\n");
+                    member.host.text, " sh ", member.name, "/", kInstallScript, package,
+                    &member == &members.back() ? "\n" : " &&\n");
   }
   return text + "\n";
 }
@@ -44,6 +45,22 @@ std::string NoteOnVoters(const std::vector<Member>& members) {
   if (voters % 2 == 1) return "";
   return absl::StrCat("Note: ", voters, " voters are no safer than ", voters - 1,
                       ". Use an odd number.\n");
+}
+
+std::string InstallAgain(const std::string& dir, const std::vector<Member>& members) {
+  if (members.empty()) return "";
+  return "\nInstall the members' folders. A member restarts only if its settings have changed:\n" +
+         InstallCommands(dir, members, /*with_package=*/false);
+}
+
+std::string HandOut(const Recipients& to, const std::string& files) {
+  std::string text;
+  if (!to.revoked.empty()) {
+    text = absl::StrCat("Left out these revoked clients: ", absl::StrJoin(to.revoked, ", "), "\n");
+  }
+  if (to.clients.empty()) return text;
+  return absl::StrCat(text, "Give each of these clients the new ", files,
+                      " from its folder: ", absl::StrJoin(to.clients, ", "), "\n");
 }
 
 }  // namespace
@@ -72,9 +89,9 @@ std::string StepsAfterAdd(const std::string& dir, const Member& added,
       "Wrote ", base::JoinPath(dir, added.name), ", and updated the other folders.\n",
       NoteOnVoters(all), "\nInstall the new member. It joins by itself:\n",
       InstallCommands(dir, {added}, /*with_package=*/true), kWithoutPackage,
-      "When it has joined, give the others the new list.\n", kEachRestarts,
-      InstallCommands(dir, others, /*with_package=*/false), "Then check the cluster:\n",
-      LoadCommand(dir, kAdminFolder), "  etcddutl doctor\n");
+      "When it has joined, or if the cluster has not formed yet, give the others the new list.\n",
+      kEachRestarts, InstallCommands(dir, others, /*with_package=*/false),
+      "Then check the cluster:\n", LoadCommand(dir, kAdminFolder), "  etcddutl doctor\n");
 }
 
 std::string StepsAfterRemove(const std::string& dir, const std::string& name,
@@ -94,19 +111,55 @@ std::string StepsAfterClient(const std::string& dir, const std::string& name) {
                       kClientKey, ". For etcdctl, run:\n", LoadCommand(dir, name));
 }
 
-std::string StepsAfterRenew(const std::string& dir, const std::vector<Member>& members,
-                            const std::vector<std::string>& clients, int days) {
-  std::string text = absl::StrCat("Renewed the certificates for ", days,
-                                  days == 1 ? " day" : " days", ". The keys have not changed.\n");
-  if (!members.empty()) {
-    absl::StrAppend(&text, "\nInstall the members' certificates. That needs no restart:\n",
-                    InstallCommands(dir, members, /*with_package=*/false));
-  }
-  if (!clients.empty()) {
-    absl::StrAppend(&text, "Give each of these clients the new ", kClientCertificate,
-                    " from its folder: ", absl::StrJoin(clients, ", "), "\n");
-  }
-  return text;
+std::string StepsAfterRevoke(const std::string& dir, const std::string& name, size_t certificates,
+                             const std::vector<Member>& members) {
+  return absl::StrCat(
+      "Revoked ", certificates, certificates == 1 ? " certificate" : " certificates", " of ", name,
+      ". It keeps its access until every member has the new list.\n", InstallAgain(dir, members),
+      "To give it a new key, run `etcddutl init client ", name, "`.\n");
+}
+
+std::string UnknownCertificates(const std::string& name) {
+  return absl::StrCat(
+      "Earlier certificates of ", name,
+      " may be unknown, and those stay valid. The directory has no record of what "
+      "release 1.2.0 or another tool issued, or of the time before a rebuild. To "
+      "lock them out, rotate the CA with `etcddutl init rotate` (docs/security.md)");
+}
+
+std::string StepsAfterRenew(const std::string& dir, const Recipients& to, int days) {
+  return absl::StrCat("Renewed the certificates for ", days, days == 1 ? " day" : " days",
+                      ". The keys have not changed.\n", InstallAgain(dir, to.members),
+                      HandOut(to, kClientCertificate));
+}
+
+std::string StepsAfterTrust(const std::string& dir, const Recipients& to) {
+  return absl::StrCat("The folders trust the old CA and a new one.\n",
+                      InstallAgain(dir, to.members), HandOut(to, kCaCertificate),
+                      "When all members and clients use it, run `etcddutl init rotate issue`.\n");
+}
+
+std::string StepsAfterIssue(const std::string& dir, const Recipients& to) {
+  return absl::StrCat(
+      "The folders have new keys, and certificates of the new CA.\n", InstallAgain(dir, to.members),
+      HandOut(to, absl::StrCat(kClientCertificate, " and ", kClientKey)),
+      "Any other client needs a folder from `etcddutl init client`.\n",
+      "When all members and clients use them, run `etcddutl init rotate finish`.\n");
+}
+
+std::string StepsAfterFinish(const std::string& dir, const Recipients& to) {
+  return absl::StrCat(
+      "The folders no longer trust the old CA. Installing them locks out all its "
+      "certificates.\n",
+      InstallAgain(dir, to.members), HandOut(to, kCaCertificate));
+}
+
+std::string StepsAfterRebuild(const std::string& dir, const Recipients& to) {
+  return absl::StrCat(
+      "Rebuilt ", dir, " with a new CA. The members also trust the old one, so the ",
+      "clients keep their access.\n", InstallAgain(dir, to.members), HandOut(to, kCaCertificate),
+      "Give every client that has no folder a new one from `etcddutl init client`.\n",
+      "When all clients use their new files, run `etcddutl init rotate issue`.\n");
 }
 
 }  // namespace etcdd::utl::init

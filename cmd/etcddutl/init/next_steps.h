@@ -1,6 +1,6 @@
 #pragma once
 
-// The texts that tell the operator what to copy where. Each indented line is a shell command.
+// The texts that tell the operator what to copy where. The indented lines are shell commands.
 //
 // Thread-safe: no state.
 
@@ -11,6 +11,13 @@
 
 namespace etcdd::utl::init {
 
+// Whose folders a command has changed, and which revoked clients it has left out.
+struct Recipients {
+  std::vector<Member> members;
+  std::vector<std::string> clients;
+  std::vector<std::string> revoked;
+};
+
 std::string StepsAfterCreate(const std::string& dir, const std::vector<Member>& members,
                              const std::string& backup_url);
 std::string StepsAfterAdd(const std::string& dir, const Member& added,
@@ -19,7 +26,14 @@ std::string StepsAfterAdd(const std::string& dir, const Member& added,
 std::string StepsAfterRemove(const std::string& dir, const std::string& name,
                              const std::string& aside, const std::vector<Member>& others);
 std::string StepsAfterClient(const std::string& dir, const std::string& name);
-std::string StepsAfterRenew(const std::string& dir, const std::vector<Member>& members,
-                            const std::vector<std::string>& clients, int days);
+std::string StepsAfterRevoke(const std::string& dir, const std::string& name, size_t certificates,
+                             const std::vector<Member>& members);
+// Says that the client may have certificates which the record lacks. It has no final period.
+std::string UnknownCertificates(const std::string& name);
+std::string StepsAfterRenew(const std::string& dir, const Recipients& to, int days);
+std::string StepsAfterTrust(const std::string& dir, const Recipients& to);
+std::string StepsAfterIssue(const std::string& dir, const Recipients& to);
+std::string StepsAfterFinish(const std::string& dir, const Recipients& to);
+std::string StepsAfterRebuild(const std::string& dir, const Recipients& to);
 
 }  // namespace etcdd::utl::init

@@ -18,13 +18,12 @@
 #include "server/backup/objects/store_url.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/shell_word.h"
+#include "server/base/text/typed_text.h"
 
 namespace etcdd::utl::init {
 namespace {
 
 constexpr char kMetricsUrls[] = "ETCD_LISTEN_METRICS_URLS";
-
-std::string Installed(const char* file) { return absl::StrCat("/etc/etcdd/", file); }
 
 std::string HttpsUrl(const Host& host, int port) {
   return absl::StrCat("https://", host.InUrl(), ":", port);
@@ -153,7 +152,53 @@ absl::Status CheckPorts(const ClusterOptions& options, const server::Config& con
                   "--peer-port and ", kMetricsUrls, " (2381 by default)");
 }
 
+// Why systemd would not read this as a shell does, or null. `text` has no open quote.
+const char* FaultOfAssignment(const std::string& text) {
+  const size_t equals = text.find('=');
+  const std::string name(absl::StripAsciiWhitespace(text.substr(0, equals)));
+  if (name.starts_with("export ")) return "systemd skips a line with `export`. Delete that word";
+  if (equals == std::string::npos || name.empty() ||
+      !std::ranges::all_of(name, [](char c) { return absl::ascii_isalnum(c) || c == '_'; })) {
+    return "systemd skips this line. Write it as VARIABLE=VALUE";
+  }
+  for (size_t i = equals + 1; i < text.size(); ++i) {
+    if ((text[i] == '#' || text[i] == ';') && absl::ascii_isblank(text[i - 1]) &&
+        ParseEnvironmentFile(text.substr(0, i)).ok()) {
+      return "systemd takes the comment as part of the value. Give it its own line";
+    }
+  }
+  return nullptr;
+}
+
+// The error shows only the line's first words, because the value may be a secret.
+absl::Status CheckLines(const std::string& text) {
+  const std::vector<std::string> lines = absl::StrSplit(base::WithoutByteOrderMark(text), '\n');
+  for (size_t next = 0; next < lines.size();) {
+    std::string line(absl::StripLeadingAsciiWhitespace(lines[next++]));
+    const size_t number = next;
+    if (line.empty() || line[0] == '#' || line[0] == ';') continue;
+    while (next < lines.size() && (line.ends_with('\\') || !ParseEnvironmentFile(line).ok())) {
+      absl::StrAppend(&line, "\n", lines[next++]);
+    }
+    const absl::Status parsed = ParseEnvironmentFile(line).status();
+    if (!parsed.ok()) return BadInput("line ", number, ": ", ForTerminal(parsed.message()));
+    if (const char* const fault = FaultOfAssignment(line)) {
+      const size_t shown = line.find_first_of(line.starts_with("export ") ? "=" : "=: \t");
+      return BadInput("line ", number, " (", ForTerminal(line.substr(0, shown)), "): ", fault);
+    }
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
+
+std::string Installed(const char* file) { return absl::StrCat("/etc/etcdd/", file); }
+
+std::vector<Member> MembersOf(const std::vector<MemberSettings>& cluster) {
+  std::vector<Member> members;
+  for (const MemberSettings& each : cluster) members.push_back(each.member);
+  return members;
+}
 
 absl::StatusOr<std::vector<MemberSettings>> NewClusterSettings(const std::vector<Member>& members,
                                                                const ClusterOptions& options,
@@ -173,6 +218,7 @@ absl::StatusOr<std::vector<MemberSettings>> NewClusterSettings(const std::vector
     }
     // These come last, so that --set can change them. The metrics port has no TLS.
     variables.emplace(kMetricsUrls, "http://127.0.0.1:2381");
+    variables.emplace(kCrlFile, Installed(kRevocationList));
     if (!variables.contains("ETCD_AUTO_COMPACTION_MODE")) {
       variables.emplace("ETCD_AUTO_COMPACTION_RETENTION", "1h");
     }
@@ -241,6 +287,7 @@ std::string ClientSettingsText(const std::string& endpoints) {
 }
 
 absl::StatusOr<MemberSettings> ParseMemberSettings(const std::string& text) {
+  ETCDD_RETURN_IF_ERROR(CheckLines(text));
   ETCDD_ASSIGN_OR_RETURN(Variables variables, ParseEnvironmentFile(text));
   return SettingsOf(std::move(variables));
 }

@@ -17,6 +17,7 @@ namespace etcdd::utl::init {
 using Variables = std::map<std::string, std::string>;
 
 inline constexpr char kInitialCluster[] = "ETCD_INITIAL_CLUSTER";
+inline constexpr char kCrlFile[] = "ETCD_CLIENT_CRL_FILE";
 inline constexpr char kEndpoints[] = "ETCDCTL_ENDPOINTS";
 
 // What the operator chooses once for all members.
@@ -33,6 +34,11 @@ struct MemberSettings {
   Variables variables;
   server::Config config;  // what the server makes of `variables`, without secrets
 };
+
+// Where install.sh puts a file of a member's folder.
+std::string Installed(const char* file);
+
+std::vector<Member> MembersOf(const std::vector<MemberSettings>& cluster);
 
 // The settings of each member of a new cluster.
 absl::StatusOr<std::vector<MemberSettings>> NewClusterSettings(const std::vector<Member>& members,
@@ -51,7 +57,7 @@ std::string EndpointsOf(const std::vector<MemberSettings>& cluster);
 std::string MemberSettingsText(const MemberSettings& settings);
 std::string ClientSettingsText(const std::string& endpoints);
 
-// Refuses what the server's own parser refuses.
+// Refuses what the server's own parser refuses, and lines that systemd would skip or misread.
 absl::StatusOr<MemberSettings> ParseMemberSettings(const std::string& text);
 // Changes the value of one variable, and keeps all other lines as the operator left them.
 absl::StatusOr<std::string> WithValue(const std::string& text, const std::string& name,

@@ -6,6 +6,7 @@ import fcntl
 import itertools
 import os
 import pathlib
+import re
 import shlex
 import shutil
 import subprocess
@@ -91,7 +92,7 @@ class InitTest(unittest.TestCase):
             "folder of its own": ["ca=a", "Admin=a"],
             "not an IP address": ["m1=", "m1=10.0.0.256", "m1=10.0.0.01", "m1=a:2379", "m1=-a",
                                   "m1=https://a", "m1=[::1]:2379", "m1=fe80::1%eth0", "m1=a;b",
-                                  one + "--san a,DNS:b"],
+                                  one + "--san a,DNS:b", "m1=*.a", one + "--san a.*.b"],
             "does not identify": ["m1=0.0.0.0", "m1=::", "m1=224.0.0.1", "m1=fe80::1"],
             "have the name": ["m1=a M1=b"],
             "same address": ["m1=a m2=A", "a=fd00::1 b=[FD00:0::1]", one + "b=::ffff:10.0.0.1"],
@@ -175,7 +176,7 @@ class InitTest(unittest.TestCase):
         self.init("client patroni --no-common-name")
         self.assertNotIn("CN", self.x509("patroni/client.crt", "-subject"))
         self.assertRegex(self.x509("admin/client.crt", "-subject"), "CN ?= ?root$")
-        for name in "backup", "renew":  # both are also commands
+        for name in "backup", "renew", "alice@example.com", "system:a":  # two are also commands
             self.init(f"client {name}")
             self.assertRegex(self.x509(f"{name}/client.crt", "-subject"), f"CN ?= ?{name}$")
             self.verify(f"{name}/client.crt", "-purpose", "sslclient")
@@ -190,19 +191,112 @@ class InitTest(unittest.TestCase):
         before, identity = self.files(), self.x509("m1/server.crt", "-subject", "-pubkey")
         self.init("renew --only m1 --only admin --days 30")
         self.assertEqual({path for path, text in self.files().items() if text != before[path]},
-                         {self.dir / "m1/server.crt", self.dir / "admin/client.crt"})
+                         {self.dir / "m1/server.crt", self.dir / "admin/client.crt",
+                          self.dir / "ca/issued.pem"})
         self.assertEqual(self.x509("m1/server.crt", "-subject", "-pubkey"), identity)
         self.verify("m1/server.crt", "-purpose", "sslserver", "-verify_hostname", "etcd.example",
                     "-verify_ip", "fd00::9")
         for days, text in (29, "will not expire"), (31, "will expire"):
             self.assertIn(text, self.x509("m1/server.crt", "-checkend", str(days * DAY_SECONDS)))
 
+    def test_added_names_stay_in_the_certificates(self):
+        self.init("m1=a --san *.etcd.example")
+        self.init("renew --san 10.0.0.9")
+        self.init("add m2=b")
+        self.rotate()
+        self.assertEqual(self.x509("m2/server.crt", "-ext", "subjectAltName").split(None, 4)[4],
+                         "DNS:*.etcd.example, DNS:b, IP Address:10.0.0.9\n")
+        self.verify("m1/server.crt", "-verify_hostname", "x.etcd.example", "-verify_ip", "10.0.0.9")
+        self.assert_refused("renew --only admin --san c", "certificates of members")
+
+    def test_lines_that_systemd_would_misread_are_refused(self):
+        self.init("m1=a")
+        file = self.dir / "m1/etcdd.env"
+        good = "A='b # c\nexport d'\nB=e#f\\\n g\n"
+        text = file.read_text()
+        for line in "export C=1", "C=1 # d", 'C="1"\t# d', "C: 1", "--log-level=warn", "C='1":
+            file.write_text(f"{good}{line}\n{text}")
+            self.assert_refused("renew", "etcdd.env: line 5")
+        file.write_text(good + text)
+        self.init("renew")
+
+    def serial(self, client):
+        return self.x509(f"{client}/client.crt", "-serial").strip().removeprefix("serial=")
+
+    def revoked(self, name="m1"):
+        text = self.output("openssl", "crl", "-text", "-in", self.dir / name / "clients.crl")
+        return set(re.findall(r"Serial Number: (\w+)", text))
+
+    def rotate(self):
+        for step in "trust", "issue", "finish":
+            self.init(f"rotate {step}")
+
+    def test_a_revocation_covers_every_certificate_of_the_name(self):
+        self.init("m1=a")
+        serials = set()
+        for _ in range(2):
+            shutil.rmtree(self.dir / "app", ignore_errors=True)
+            for arguments in "client app --no-common-name", "renew":
+                self.init(arguments)
+                serials.add(self.serial("app"))
+        (self.dir / "app").rename(self.dir / "moved")
+        self.init("renew")
+        serials.add(self.serial("moved"))
+        self.assertNotIn("Warning", self.init("revoke app"))
+        self.assertIn("revoked clients: moved", self.init("renew"))
+        self.rotate()
+        self.assertIn(self.serial("moved"), serials)
+        self.assert_refused("renew --only moved", "is revoked")
+        self.assert_refused("revoke ap", "knows no certificate")
+        self.assert_refused("revoke m1", "peer secret")
+        self.init("client moved")
+        self.init("add m2=b")
+        self.assertEqual((len(serials), self.revoked(), self.revoked("m2")), (5, serials, serials))
+        self.verify("moved/client.crt", "-crl_check", "-CRLfile", self.dir / "m2/clients.crl")
+        os.truncate(self.dir / "ca/issued.pem", 99)
+        self.assert_refused("revoke moved", "is damaged")
+
+    def test_a_directory_of_1_2_0(self):
+        for arguments in "m1=a --set ETCD_CLIENT_CRL_FILE=", "client app", "client gone":
+            self.init(arguments)
+        for file in "ca/issued.pem", "ca/clients.crl", "m1/clients.crl", "m1/install.sh":
+            (self.dir / file).unlink()
+        serials = {self.serial("app")}
+        self.init("renew")
+        self.assertNotIn("ETCD_CLIENT_CRL_FILE", self.variables("m1/etcdd.env"))
+        self.assertTrue((self.dir / "m1/install.sh").exists())
+        serials |= {self.serial("app"), self.serial("gone")}
+        (self.dir / "ca/revoked.txt").write_text(
+            f"R\t290101000000Z\t270101000000Z\t{self.serial('gone')}\tunknown\t/CN=gone\n")
+        self.assert_refused("renew --only gone", "is revoked")
+        self.assert_refused("revoke deleted", "rotate the CA")
+        self.assertIn("rotate the CA", self.init("revoke app"))
+        self.assertEqual(self.revoked(), serials)
+        self.assertIn("ETCD_CLIENT_CRL_FILE", self.variables("m1/etcdd.env"))
+        self.rotate()
+        self.assertNotIn("Warning", self.init("revoke app"))
+
+    def test_a_rotation_keeps_its_order_and_replaces_all_keys(self):
+        self.init("m1=a")
+        before = self.secrets()
+        self.assert_refused("rebuild", "needs no rebuild")
+        self.assert_refused("rotate issue", "no rotation")
+        self.init("rotate trust")
+        self.init("renew")
+        self.assert_refused("rotate finish", "old CA")
+        self.rotate()
+        self.assertEqual(before & self.secrets(), {(self.dir / "m1/peer.secret").read_bytes()})
+        self.assertEqual(len({path.read_text() for path in self.dir.rglob("ca.crt")}), 1)
+
     def test_a_run_that_is_killed_at_any_rename_can_be_repeated(self):
         if not shutil.which("strace") or self.execute("strace", "true").returncode != 0:
             self.skipTest("strace does not work here")
         for arguments, names in (("m1=a", ["m1"]), ("add m2=b", ["m1", "m2"]),
-                                 ("renew", ["m1", "m2"]), ("remove m1", ["m2"])):
-            before = self.secrets()
+                                 ("renew", ["m1", "m2"]), ("remove m1", ["m2"]),
+                                 ("revoke admin", ["m2"]), ("client admin", ["m2"]),
+                                 ("rotate trust", ["m2"]), ("rotate issue", []),
+                                 ("rotate finish", ["m2"])):
+            before = set() if arguments.endswith(("issue", "finish")) else self.secrets()
             for call in itertools.count(1):
                 ran = self.execute("strace", "-f", "-e", "trace=/^rename", "-e",
                                    f"inject=/^rename:signal=KILL:when={call}",
@@ -215,6 +309,8 @@ class InitTest(unittest.TestCase):
             for name in names:
                 self.assertEqual(self.listed(name), names)
                 self.verify(f"{name}/server.crt")
+                self.assertEqual(self.x509(f"{name}/server.crt", "-pubkey"), self.output(
+                    "openssl", "pkey", "-pubout", "-in", self.dir / name / "server.key"))
 
     def test_i_still_abbreviates_import(self):
         self.assertIn("--to-wal-dir", self.output(self.command("")[0], "i", "--help"))

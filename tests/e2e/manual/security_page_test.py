@@ -52,22 +52,15 @@ class SecurityPageTest(reader.PageTest):
 
     def test_rotate_the_ca(self):
         desk, _ = self.cluster_from_init()
-        as_app = ("curl -sf --cacert cluster/admin/ca.crt --cert cluster/app/client.crt "
-                  "--key cluster/app/client.key https://10.0.0.1:2379/version")
-        desk.do(as_app)
+        desk.do("cp -r cluster/app old")
+        ask = ("curl -sf --cacert cluster/admin/ca.crt --cert {0}/client.crt --key {0}/client.key "
+               "https://10.0.0.1:2379/version")
         for command in self.below("Rotate the CA"):
+            desk.insist(ask.format("old"))
             self.follow(command, desk)
             desk.insist("etcdctl endpoint health")
-        desk.insist(f"! {as_app}")
-        desk.do("rm -r cluster/app && etcddutl init client app && etcddutl init renew")
-        desk.do(as_app)
-
-    def test_revocation(self):
-        desk, _ = self.cluster_from_init()
-        commands = self.below("Revocation")
-        desk.insist(commands[-1].text)
-        self.follow(commands, desk)
-        self.assert_value(desk, "greeting", "hello")
+        desk.insist("! " + ask.format("old"))
+        desk.do("etcddutl init renew && " + ask.format("cluster/app"))
 
     def test_the_root_password_from_a_file(self):
         m = self.machine("m1")

@@ -10,6 +10,10 @@ _CURL = "curl -sf --cacert cluster/admin/ca.crt "
 _AS_ADMIN = " --cert cluster/admin/client.crt --key cluster/admin/client.key"
 
 
+def _install(name):
+    return f"scp -r cluster/{name} {name}: && ssh {name} sh {name}/install.sh"
+
+
 class TlsClusterPageTest(reader.PageTest):
     page = "docs/tls-cluster.md"
 
@@ -29,7 +33,7 @@ class TlsClusterPageTest(reader.PageTest):
         return machines
 
     def run_printed_steps(self, command):
-        for line in self.desk.do(command).splitlines():
+        for line in self.desk.do(command).replace("&&\n", "&&").splitlines():
             if line.startswith("  etcd"):  # the cluster may not be ready for it
                 self.desk.insist(line)
             elif line.startswith("  "):
@@ -75,6 +79,79 @@ class TlsClusterPageTest(reader.PageTest):
         self.follow(self.below("Remove a member"), desk)
         self.assert_value(desk, "greeting", "hello")
 
+    def cluster_of(self, count):
+        machines = self.fresh_machines(count)
+        self.run_printed_steps("etcddutl init " + " ".join(f"{m.name}={m.ip}" for m in machines))
+        for m in machines:
+            m.insist("systemctl is-active etcdd")
+        return machines
+
+    def test_a_revocation_outlives_the_directory(self):
+        desk, machines = self.desk, self.cluster_of(3)
+        desk.do("etcddutl init client app && cp -r cluster old && etcddutl init renew")
+        before = [m.servers() for m in machines]
+        self.follow(self.below("Revoke a client"), desk)
+        desk.do("rm -r cluster")
+        self.follow(self.below("Rebuild a lost directory"), desk)
+        self.assertEqual([m.servers() for m in machines], before)
+        self.assert_refused(desk, _install("m1").replace("cluster", "old"), "revoked clients in")
+        ask = _CURL + "https://10.0.0.1:2379/version"
+        desk.insist(ask + _AS_ADMIN)
+        desk.do(ask + _AS_ADMIN.replace("cluster", "old"))
+        self.assert_refused(desk, ask + _AS_ADMIN.replace("cluster/admin", "old/app"))
+
+    def test_a_bad_folder_leaves_the_member_as_it_was(self):
+        desk, (m1, m2) = self.desk, self.cluster_of(2)
+        m1.do("openssl rand -hex 32 >/etc/etcdd/other")
+        installed = "sha256sum /etc/default/etcdd* /etc/etcdd/* /etc/etcdd/.*.env*"
+        files, first, second = m1.do(installed), m1.servers(), m2.servers()
+        desk.do("cp -r cluster good && etcddutl init m1=10.0.0.1 --dir other")
+        for damage, cause in (("sed -i '3i export A=1' etcdd.env", "line 3 (export A)"),
+                              ("sed -i '3i A=\"1\" # one' etcdd.env", "line 3 (A)"),
+                              ("sed -i '3i A: 1' etcdd.env", "line 3 (A)"),
+                              ("cp ../m2/server.key .", "does not match"),
+                              ("truncate -s 99 clients.crl", "no certificate revocation list"),
+                              ("cp ../../other/m1/ca.crt .", "none of the CAs"),
+                              ("cp ../../other/m1/* .", "directory is lost"),
+                              ("faketime -f -3y etcddutl init renew --dir ..", "has expired")):
+            desk.do(f"(cd cluster/m1 && {damage})")
+            self.assert_refused(desk, _install("m1"), cause)
+            self.assertEqual((m1.do(installed), m1.servers()), (files, first))
+            desk.do("cp -r good/. cluster")
+
+        for line, seconds, cause in (("ETCD_KEY_FILE=/absent", 60, "exited at its start"),
+                                     ("ETCD_PEER_TLS_SECRET_FILE=/etc/etcdd/other", 5, "within 5")):
+            desk.do(f"cp -r good/. cluster && sed -i '$a {line}' cluster/*/etcdd.env")
+            self.assert_refused(desk, "etcddutl init renew | grep '^  ' | "
+                                f"ETCDD_WAIT_SECONDS={seconds} sh", cause)
+            self.assertEqual((m1.do(installed), m2.servers()), (files, second))
+            desk.insist("etcdctl put greeting hello")
+
+        # Without a quorum, a restart cannot end. That is no reason to undo a setting.
+        m1.insist("systemctl is-active etcdd")
+        m2.do("systemctl stop etcdd")
+        m1.insist("curl -s 127.0.0.1:2381/metrics | grep -x 'etcd_server_has_leader 0'")
+        desk.do("cp -r good/. cluster && echo 'A=\"a # b\"' >>cluster/m1/etcdd.env")
+        self.assertIn("was not serving", desk.do(_install("m1")))
+
+    def test_a_mistyped_address_is_corrected(self):
+        self.fresh_machines(3)
+        self.desk.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.33")
+        for name in "m1", "m2":
+            self.desk.do(f"scp etcdd_1.deb {name}: && {_install(name)} etcdd_1.deb")
+        self.desk.do("etcddutl init remove m3")
+        self.run_printed_steps("etcddutl init add m3=10.0.0.3")
+        self.desk.insist("etcdctl put greeting hello")
+
+    def test_a_member_does_not_start_without_its_settings(self):
+        m, = self.cluster_of(1)
+        for damage in "sed -i '$d'", "sed -i '4,$d'", ": >", "rm":
+            m.do(f"{damage} /etc/default/etcdd")
+            self.assert_refused(m, "systemctl restart etcdd", "is damaged or lacks")
+            self.assertEqual(m.servers(), [])
+        self.desk.do(_install("m1"))
+        self.desk.insist("etcdctl put greeting hello")
+
     def test_the_printed_steps_with_a_priority_and_a_standby(self):
         _, m2, m3 = self.fresh_machines(3)
         init = "etcddutl init --dir \"Bob's shop\" "
@@ -110,7 +187,8 @@ class TlsClusterPageTest(reader.PageTest):
         self.assert_refused(m, install.replace("m1", "m2"), "does not have the address 10.0.0.2")
         m.do("cp -r cluster/m1 part && rm part/backup.key")
         self.assert_refused(m, "sh part/install.sh etcdd_1.deb", "backup.key is missing")
-        m.do("printf $$ >/run/etcd.pid")  # the stand-in for systemctl then sees a running etcd
+        # The stand-in for systemctl then sees a running etcd.
+        m.do("printf $$ >/run/etcd.pid && echo ready to serve client requests >/run/etcd.log")
         self.assert_refused(m, install, "etcd runs on this machine")
         m.do("rm /run/etcd.pid && etcddutl init m1=10.0.0.1 --dir odd --backup-url file:///a%20b")
         self.assert_refused(m, "sh odd/m1/install.sh etcdd_1.deb", "cannot write to /a b.")

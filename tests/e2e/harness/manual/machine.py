@@ -18,7 +18,7 @@ import member
 
 _HERE = pathlib.Path(__file__).resolve().parent
 _SCRATCH = "ETCDD_MANUAL_SCRATCH"
-_STAND_INS = {"system.py": ("systemctl", "journalctl", "apt", "apt-get", "ssh", "scp", "make"),
+_STAND_INS = {"system.sh": ("systemctl", "journalctl", "apt", "apt-get", "ssh", "scp", "make"),
               "kubernetes.py": ("kubelet", "crictl", "ctr")}
 _ADDRESSES = {"desk": "10.0.0.100", **{f"{kind}{number}": f"10.0.0.{number}"
                                        for kind in ("m", "cp") for number in range(1, 5)}}
@@ -113,9 +113,10 @@ class Machine:
         for name in "alternatives", "ld.so.cache", "nsswitch.conf", "ssl":
             self.path(f"/etc/{name}").symlink_to(scratch() / "etc" / name)
         for script, names in _STAND_INS.items():
+            interpreter = sys.executable if script.endswith(".py") else "/bin/sh"
             for name in names:
                 self.write(f"/usr/local/bin/{name}",
-                           f'#!/bin/sh\nexec {sys.executable} {_HERE / script} {name} "$@"\n',
+                           f'#!/bin/sh\nexec {interpreter} {_HERE / script} {name} "$@"\n',
                            0o755)
 
     def path(self, path):

@@ -1,9 +1,10 @@
 """Stand-ins for the programs of a Debian machine: `system.py PROGRAM ARGUMENT...`. Each knows the
-forms that the manual uses, and fails on others."""
+forms that the manual uses, and fails on others. system.sh has those that must start fast."""
 
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -19,6 +20,7 @@ class Service:
 
     def __init__(self, name):
         self._unit = _UNIT.read_text("utf-8").replace("/etcdd\n", f"/{name}\n")
+        self._unit = self._unit.replace("\\\n", " ")
         self._pid_file = pathlib.Path(f"/run/{name}.pid")
         self.journal = pathlib.Path(f"/run/{name}.log")
 
@@ -27,9 +29,6 @@ class Service:
 
     def runs(self):
         return self._pid_file.exists() and os.path.exists(f"/proc/{self._pid_file.read_text()}")
-
-    def pid(self):
-        return self._pid_file.read_text() if self.runs() else "0"
 
     def start(self, block):
         if not self.runs():
@@ -45,6 +44,11 @@ class Service:
             lines += file.read_text("utf-8").splitlines() if file.exists() else []
         variables = dict(line.split("=", 1) for line in lines if line and line[0] != "#")
         variables.setdefault("AWS_EC2_METADATA_DISABLED", "true")
+        for line in self._setting("ExecStartPre"):
+            words = shlex.split(line.lstrip("+").replace("$$", "$").replace("\\\\", "\\"))
+            if subprocess.run(words, env=variables, check=False).returncode != 0:
+                self._pid_file.write_text("0")
+                sys.exit("the service failed")
         user, = self._setting("User")
         if not os.path.exists(variables["ETCD_DATA_DIR"]):
             os.mkdir(variables["ETCD_DATA_DIR"], 0o700)
@@ -63,25 +67,13 @@ class Service:
             os.kill(int(self._pid_file.read_text()), signal.SIGTERM)
         while self.runs():
             time.sleep(0.05)
+        self._pid_file.unlink(missing_ok=True)
 
 
 def systemctl(verb, *words):
-    if verb == "daemon-reload":  # each start reads the unit
-        return
     *options, name = words
-    if verb == "is-active":
-        print("active" if Service(name).runs() else "inactive")
-        sys.exit(0 if Service(name).runs() else 3)
-    if verb == "is-enabled":  # these machines never boot
-        sys.exit(1)
-    if verb == "show":
-        properties = {"Id": f"{name}.service", "MainPID": Service(name).pid()}
-        print(properties[options[-1]])
-        return
     if options == ["--now"]:
         verb, options = {"enable": "start", "disable": "stop"}[verb], []
-    if verb in ("cat", "enable"):  # a service counts as installed once it has a journal
-        sys.exit(0 if Service(name).journal.exists() else f"no unit {name}")
     assert verb in ("start", "stop", "restart") and options in ([], ["--no-block"])
     if name == "kubelet":  # its restart leaves the pods alone
         assert verb == "restart"
@@ -118,22 +110,6 @@ def apt_get(*words):
     assert options == ["install", "--yes", "-o", "Dpkg::Options::=--force-confold"]
     assert "/" in package and os.path.isfile(package)
     Service("etcdd").journal.touch()
-
-
-def _shell_of(host):
-    return pathlib.Path(os.environ["MACHINES"], host.removeprefix("root@") + ".pid").read_text()
-
-
-def ssh(*words):
-    host, *command = [word for word in words if word != "--"]
-    os.execvp("nsenter", ["nsenter", "--target", _shell_of(host), "--mount", "--net", "--uts",
-                          "--wd", "sh", "-c", " ".join(command)])
-
-
-def scp(*words):
-    *files, target = words
-    assert target.endswith(":")
-    subprocess.run(["cp", *files, f"/proc/{_shell_of(target[:-1])}/cwd/"], check=True)
 
 
 def make(target):

@@ -1,0 +1,59 @@
+#pragma once
+
+// Remembers each certificate that the directory's CAs have issued, and which are revoked. Changes
+// stay in memory until Save.
+//
+// Thread-compatible. All calls block.
+
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/etcddutl/init/certificates.h"
+#include "cmd/etcddutl/init/directory.h"
+#include "server/net/tls/tls_files.h"
+
+namespace etcdd::utl::init {
+
+class Record {
+ public:
+  // Also takes in the certificates in the folders, and all revocation lists in the directory.
+  static absl::StatusOr<Record> Load(const ClusterDirectory& directory);
+
+  // `name` is the folder's. An entry for kCaFolder promises that the record has all certificates of
+  // that CA.
+  void Add(const std::string& name, const Certificate& certificate);
+  bool IsCompleteFor(const Certificate& ca) const;
+  bool HasName(const std::string& name) const;
+
+  // Revokes the client certificates of that folder or user, and all others for their keys. Returns
+  // their number, including those that were revoked already.
+  size_t Revoke(const std::string& name);
+  // Whether any certificate for the same key is revoked.
+  bool IsKeyRevoked(const Certificate& certificate) const;
+  // A directory of release 1.2.0 has no revocation list until its first revocation.
+  bool has_list() const { return has_list_; }
+
+  std::string Text() const;
+  // Writes the record, and gives each member's folder the revocation list. Call it before a new
+  // certificate reaches its folder, so that none is in use without an entry.
+  absl::Status Save(const ClusterDirectory& directory, const CertificateAuthority& ca) const;
+
+ private:
+  struct Entry {
+    std::string name;
+    Certificate certificate;
+  };
+
+  absl::Status ReadEntries(const ClusterDirectory& directory);
+  void Adopt(const std::string& name, const Certificate& certificate);
+  absl::Status ReadLists(const ClusterDirectory& directory);
+  absl::Status ReadOpensslDatabase(const ClusterDirectory& directory);
+
+  std::vector<Entry> entries_;
+  net::RevokedSerials revoked_;  // only grows
+  bool has_list_ = false;
+};
+
+}  // namespace etcdd::utl::init

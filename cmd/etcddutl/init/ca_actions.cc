@@ -42,6 +42,7 @@ absl::StatusOr<Selection> Select(const ClusterDirectory& directory, const Record
       selection.recipients.members.push_back(*holder.member);
     } else if (!record.IsKeyRevoked(certificate)) {
       selection.recipients.clients.push_back(holder.name);
+      if (record.MayBeRevoked(certificate)) selection.recipients.doubtful.push_back(holder.name);
     } else if (only.empty()) {
       selection.recipients.revoked.push_back(holder.name);
       continue;

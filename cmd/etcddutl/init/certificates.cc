@@ -173,6 +173,16 @@ bool Certificate::IsValidAt(absl::Time time) const {
          ASN1_TIME_cmp_time_t(X509_get0_notAfter(x509.get()), seconds) >= 0;
 }
 
+bool Certificate::IsValidFor(const Host& host) const {
+  return (host.is_ip ? X509_check_ip_asc(x509.get(), host.text.c_str(), 0)
+                     : X509_check_host(x509.get(), host.text.c_str(), 0, 0, nullptr)) == 1;
+}
+
+bool Certificate::IsOlderThan(const Certificate& other) const {
+  return ASN1_TIME_compare(X509_get0_notBefore(x509.get()), X509_get0_notBefore(other.x509.get())) <
+         0;
+}
+
 absl::StatusOr<Certificate> CertificateFromPem(const std::string& text) {
   const std::vector<base::PemBlock> blocks = base::DecodePem(text);
   if (blocks.size() != 1) return BadInput("the text is not one PEM block");

@@ -32,6 +32,8 @@ struct Certificate {
 
   bool IsSignedBy(const Certificate& ca) const;
   bool IsValidAt(absl::Time time) const;
+  bool IsValidFor(const Host& host) const;
+  bool IsOlderThan(const Certificate& other) const;
 };
 
 struct KeyPair {

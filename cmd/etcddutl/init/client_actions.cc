@@ -87,7 +87,8 @@ absl::StatusOr<std::string> RevokeClient(const Request& request) {
                     "To lock it out, remove it, and rotate that secret as docs/security.md shows");
   }
   if (count == 0) {
-    return BadInput(request.dir, " knows no certificate of ", name, ". Check the name",
+    return BadInput(request.dir, " knows no certificate of ", name,
+                    ". Give the name of the client's folder, such as admin",
                     knows_all ? "" : ". " + UnknownCertificates(name));
   }
   ETCDD_ASSIGN_OR_RETURN(const auto ca, directory.NewestCa());

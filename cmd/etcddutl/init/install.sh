@@ -217,9 +217,12 @@ restart_member() {
   fi
 }
 
+# roll_back CAUSE
 roll_back() {
   set +e # nobody may be left to read the output
-  cause="$name did not serve within $wait_seconds s (ETCDD_WAIT_SECONDS)"
+  trap - INT TERM
+  cause=$1
+  [ "$wait_seconds" -ge 60 ] || wait_seconds=60
   ! has_exited || cause="$name exited at its start"
   journalctl -u etcdd -n 10 >&2 2>/dev/null
   if [ -n "$targets" ]; then
@@ -295,7 +298,9 @@ elif [ "$state" = inactive ]; then
 elif $restart; then
   if [ "$state" = active ] && ! has_no_leader; then was_serving=true; fi
   echo "Restarting $name, because its settings or its program have changed." || true
-  restart_member || roll_back
+  trap 'roll_back "the restart of $name was interrupted"' INT TERM
+  restart_member || roll_back "$name did not serve within $wait_seconds s (ETCDD_WAIT_SECONDS)"
+  trap - INT TERM
   $was_serving || echo "Note: $name was not serving, so the script has not waited for it."
 fi
 if $has_new_settings; then

@@ -50,13 +50,19 @@ std::string NoteOnVoters(const std::vector<Member>& members) {
 std::string InstallAgain(const std::string& dir, const std::vector<Member>& members) {
   if (members.empty()) return "";
   return "\nInstall the members' folders. A member restarts only if its settings have changed:\n" +
-         InstallCommands(dir, members, /*with_package=*/false);
+         InstallCommands(dir, members, /*with_package=*/false) +
+         "If a machine is down, leave it out, and install its folder as soon as it is back.\n";
 }
 
 std::string HandOut(const Recipients& to, const std::string& files) {
   std::string text;
   if (!to.revoked.empty()) {
     text = absl::StrCat("Left out these revoked clients: ", absl::StrJoin(to.revoked, ", "), "\n");
+  }
+  for (const std::string& name : to.doubtful) {
+    absl::StrAppend(&text, "Warning: an earlier certificate of ", name,
+                    " is revoked. Unless it has got a new key since, run `etcddutl init revoke ",
+                    name, "`.\n");
   }
   if (to.clients.empty()) return text;
   return absl::StrCat(text, "Give each of these clients the new ", files,

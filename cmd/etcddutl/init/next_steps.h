@@ -16,6 +16,7 @@ struct Recipients {
   std::vector<Member> members;
   std::vector<std::string> clients;
   std::vector<std::string> revoked;
+  std::vector<std::string> doubtful;  // those of `clients` whose key may be revoked
 };
 
 std::string StepsAfterCreate(const std::string& dir, const std::vector<Member>& members,

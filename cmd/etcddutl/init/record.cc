@@ -99,7 +99,12 @@ absl::Status Record::ReadOpensslDatabase(const ClusterDirectory& directory) {
       return BadInput(directory.PathOf(kOpensslDatabasePath),
                       " has a revocation without a serial number. Put an intact copy back");
     }
-    revoked_.emplace(serial, serial + size);
+    const std::string& added = *revoked_.emplace(serial, serial + size).first;
+    const auto is_added = [&](const Entry& each) { return each.certificate.serial == added; };
+    if (std::ranges::none_of(entries_, is_added)) {
+      const std::vector<std::string> subject = absl::StrSplit(columns.back(), "/CN=");
+      users_with_unknown_key_.insert(subject.back());
+    }
   }
   has_list_ = true;
   return absl::OkStatus();
@@ -145,6 +150,13 @@ bool Record::IsKeyRevoked(const Certificate& certificate) const {
     return each.certificate.public_key == certificate.public_key &&
            revoked_.contains(each.certificate.serial);
   });
+}
+
+bool Record::MayBeRevoked(const Certificate& certificate) const {
+  return users_with_unknown_key_.contains(certificate.common_name) &&
+         std::ranges::none_of(entries_, [&](const Entry& each) {
+           return each.name == kCaFolder && certificate.IsSignedBy(each.certificate);
+         });
 }
 
 std::string Record::Text() const {

@@ -5,6 +5,7 @@
 //
 // Thread-compatible. All calls block.
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -32,6 +33,8 @@ class Record {
   size_t Revoke(const std::string& name);
   // Whether any certificate for the same key is revoked.
   bool IsKeyRevoked(const Certificate& certificate) const;
+  // Whether OpenSSL has revoked a certificate of that user whose key is unknown.
+  bool MayBeRevoked(const Certificate& certificate) const;
   // A directory of release 1.2.0 has no revocation list until its first revocation.
   bool has_list() const { return has_list_; }
 
@@ -53,6 +56,7 @@ class Record {
 
   std::vector<Entry> entries_;
   net::RevokedSerials revoked_;  // only grows
+  std::set<std::string> users_with_unknown_key_;
   bool has_list_ = false;
 };
 

@@ -181,7 +181,9 @@ absl::Status CheckLines(const std::string& text) {
       absl::StrAppend(&line, "\n", lines[next++]);
     }
     const absl::Status parsed = ParseEnvironmentFile(line).status();
-    if (!parsed.ok()) return BadInput("line ", number, ": ", ForTerminal(parsed.message()));
+    if (!parsed.ok()) {
+      return BadInput("line ", number, ": ", ForTerminal(std::string(parsed.message())));
+    }
     if (const char* const fault = FaultOfAssignment(line)) {
       const size_t shown = line.find_first_of(line.starts_with("export ") ? "=" : "=: \t");
       return BadInput("line ", number, " (", ForTerminal(line.substr(0, shown)), "): ", fault);

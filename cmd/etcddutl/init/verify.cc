@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "cmd/etcddutl/init/actions.h"
 #include "cmd/etcddutl/init/certificates.h"
@@ -16,30 +17,95 @@ namespace etcdd::utl::init {
 namespace {
 
 constexpr char kPutBack[] = ". Put the original back, and copy the folder again";
+constexpr char kOutOfStep[] =
+    ". Install the newest folder. If this is it, and all clients are ready for it, move "
+    "/etc/etcdd/ca.crt away";
+constexpr char kInstalledSettings[] = "/etc/default/etcdd";
 
-absl::Status VerifyCertificate(base::FileSystem& disk, const std::string& folder) {
+std::string ValueOf(const MemberSettings& settings, const char* name, const char* otherwise = "") {
+  const auto found = settings.variables.find(name);
+  return found == settings.variables.end() ? otherwise : found->second;
+}
+
+bool ListensAt(const std::vector<server::Url>& listeners, const server::Url& advertised) {
+  const bool is_ip = ParseHost(advertised.host).value_or(Host()).is_ip;
+  return std::ranges::any_of(listeners, [&](const server::Url& url) {
+    return url.port == advertised.port &&
+           (!is_ip || url.host == advertised.host || url.host == "0.0.0.0" || url.host == "::");
+  });
+}
+
+bool IsReachable(const server::Config& config) {
+  return ListensAt(config.listen_client_urls, config.advertise_client_urls[0]) &&
+         ListensAt(config.listen_peer_urls, config.initial_advertise_peer_urls[0]);
+}
+
+// A member would start despite these changes, so nothing would roll them back. Null: there is none.
+const char* HarmOfChange(base::FileSystem& disk, const MemberSettings& from,
+                         const MemberSettings& to) {
+  const auto loses = [&](const auto& has) { return has(from) && !has(to); };
+  if (loses([](const MemberSettings& each) { return IsReachable(each.config); })) {
+    return "the member would not listen at a URL that it advertises";
+  }
+  if (loses([](const MemberSettings& each) {
+        return each.variables.contains("ETCD_TRUSTED_CA_FILE");
+      })) {
+    return "without ETCD_TRUSTED_CA_FILE, the cluster's CA would not decide who connects";
+  }
+  const auto has_data = [&](const MemberSettings& each) {
+    return disk.Exists(ValueOf(each, "ETCD_DATA_DIR", "/var/lib/etcdd") + "/member");
+  };
+  if (loses(has_data)) return "ETCD_DATA_DIR would not lead to the member's data";
+  const auto revoked = net::LoadRevokedSerials(disk, ValueOf(from, kCrlFile));
+  if (revoked.ok() && !revoked->empty() && !to.variables.contains(kCrlFile)) {
+    return "without ETCD_CLIENT_CRL_FILE, the member would let revoked clients in again";
+  }
+  return nullptr;
+}
+
+absl::Status VerifyCertificate(base::FileSystem& disk, const std::string& folder,
+                               const Host& host) {
   const std::string path = base::JoinPath(folder, kServerCertificate);
   const auto pair = net::LoadCertificateAndKey(disk, path, base::JoinPath(folder, kServerKey));
   if (!pair.ok()) return BadInput(pair.status().message(), kPutBack);
   ETCDD_ASSIGN_OR_RETURN(const Certificate certificate, ReadCertificate(path));
   const auto installed = ReadCertificate(Installed(kServerCertificate));
+  if (!installed.ok()) return absl::OkStatus();
+  const auto loses = [&](const auto& has) { return has(*installed) && !has(certificate); };
   const absl::Time now = base::NewSystemClock()->Wall();
-  if (certificate.IsValidAt(now) || !installed.ok() || !installed->IsValidAt(now)) {
-    return absl::OkStatus();
+  if (loses([now](const Certificate& each) { return each.IsValidAt(now); })) {
+    return BadInput(path, " has expired or is not valid yet. Check the clocks of this machine and ",
+                    "your workstation, and run `etcddutl init renew`");
   }
-  return BadInput(path, " has expired or is not valid yet. Check the clocks of this machine and ",
-                  "your workstation, and run `etcddutl init renew`");
+  if (loses([&host](const Certificate& each) { return each.IsValidFor(host); })) {
+    return BadInput(path, " is not for ", host.text, kPutBack);
+  }
+  const auto trusted =
+      ReadCertificates(Installed(kCaCertificate)).value_or(std::vector<Certificate>());
+  const auto is_trusted = [&trusted](const Certificate& each) {
+    return std::ranges::any_of(trusted, [&](const Certificate& ca) { return each.IsSignedBy(ca); });
+  };
+  if (!loses(is_trusted)) return absl::OkStatus();
+  return BadInput(path, " is from a CA that this member does not trust", kOutOfStep);
 }
 
 absl::Status VerifyTrust(const std::string& folder) {
   const std::string path = base::JoinPath(folder, kCaCertificate);
   ETCDD_ASSIGN_OR_RETURN(const auto trusted, ReadCertificates(path));
   const auto installed = ReadCertificates(Installed(kCaCertificate));
+  if (!installed.ok()) return absl::OkStatus();
   const auto stays = [&](const Certificate& ca) { return Includes(trusted, ca); };
-  if (!installed.ok() || std::ranges::any_of(*installed, stays)) return absl::OkStatus();
-  return BadInput(path, " has none of the CAs that this member trusts, so it would lock out the ",
-                  "present clients. If the member has missed a whole rotation, and the clients ",
-                  "have their new certificates, move ", Installed(kCaCertificate), " away");
+  const auto kept = std::ranges::find_if(*installed, stays);
+  if (kept == installed->end()) {
+    return BadInput(path, " has none of the CAs that this member trusts", kOutOfStep);
+  }
+  for (const Certificate& ca : trusted) {
+    if (ca.common_name.starts_with(kCaNamePrefix) && !Includes(*installed, ca) &&
+        ca.IsOlderThan(*kept)) {
+      return BadInput(path, " would bring back an earlier CA", kOutOfStep);
+    }
+  }
+  return absl::OkStatus();
 }
 
 absl::Status VerifyRevocations(base::FileSystem& disk, const std::string& folder) {
@@ -62,7 +128,14 @@ absl::StatusOr<std::string> VerifyFolder(const Request& request) {
   ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(*disk, path));
   const auto settings = ParseMemberSettings(text);
   if (!settings.ok()) return BadInput(path, ": ", settings.status().message());
-  ETCDD_RETURN_IF_ERROR(VerifyCertificate(*disk, request.dir));
+  const auto installed =
+      ParseMemberSettings(base::ReadFile(*disk, kInstalledSettings).value_or(""));
+  const bool is_set_up = installed.ok() && installed->variables.contains("ETCD_NAME");
+  if (const char* harm = is_set_up ? HarmOfChange(*disk, *installed, *settings) : nullptr) {
+    return BadInput(path, ": ", harm, ". If you mean that, first copy the file to ",
+                    kInstalledSettings);
+  }
+  ETCDD_RETURN_IF_ERROR(VerifyCertificate(*disk, request.dir, settings->member.host));
   ETCDD_RETURN_IF_ERROR(VerifyTrust(request.dir));
   ETCDD_RETURN_IF_ERROR(VerifyRevocations(*disk, request.dir));
   return "The folder has no fault that shows without a start.\n";

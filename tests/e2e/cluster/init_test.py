@@ -267,7 +267,10 @@ class InitTest(unittest.TestCase):
         self.assertTrue((self.dir / "m1/install.sh").exists())
         serials |= {self.serial("app"), self.serial("gone")}
         (self.dir / "ca/revoked.txt").write_text(
-            f"R\t290101000000Z\t270101000000Z\t{self.serial('gone')}\tunknown\t/CN=gone\n")
+            f"R\t290101000000Z\t270101000000Z\t{self.serial('gone')}\tunknown\t/CN=gone\n"
+            "R\t290101000000Z\t270101000000Z\t9A\tunknown\t/O=etcdd/CN=root\n")
+        serials.add("9A")
+        self.assertIn("init revoke admin", self.init("renew --only admin"))
         self.assert_refused("renew --only gone", "is revoked")
         self.assert_refused("revoke deleted", "rotate the CA")
         self.assertIn("rotate the CA", self.init("revoke app"))

@@ -61,6 +61,8 @@ class SecurityPageTest(reader.PageTest):
             desk.insist("etcdctl endpoint health")
         desk.insist("! " + ask.format("old"))
         desk.do("etcddutl init renew && " + ask.format("cluster/app"))
+        desk.do("cat old/ca.crt >>cluster/m1/ca.crt && scp -r cluster/m1 m1:")
+        self.assertIn("an earlier CA", desk.run("ssh m1 sh m1/install.sh")[1])
 
     def test_the_root_password_from_a_file(self):
         m = self.machine("m1")

@@ -95,6 +95,8 @@ class TlsClusterPageTest(reader.PageTest):
         self.follow(self.below("Rebuild a lost directory"), desk)
         self.assertEqual([m.servers() for m in machines], before)
         self.assert_refused(desk, _install("m1").replace("cluster", "old"), "revoked clients in")
+        desk.do("sed -i /CRL_FILE/d cluster/m1/etcdd.env")
+        self.assert_refused(desk, _install("m1"), "revoked clients in")
         ask = _CURL + "https://10.0.0.1:2379/version"
         desk.insist(ask + _AS_ADMIN)
         desk.do(ask + _AS_ADMIN.replace("cluster", "old"))
@@ -110,6 +112,11 @@ class TlsClusterPageTest(reader.PageTest):
                               ("sed -i '3i A=\"1\" # one' etcdd.env", "line 3 (A)"),
                               ("sed -i '3i A: 1' etcdd.env", "line 3 (A)"),
                               ("cp ../m2/server.key .", "does not match"),
+                              ("cp ../m2/server.* .", "is not for 10.0.0.1"),
+                              ("cp ../../other/m1/server.* .", "does not trust"),
+                              ("sed -i '$d' etcdd.env", "without ETCD_TRUSTED_CA_FILE"),
+                              ("sed -i /LISTEN/s/2379/2397/ etcdd.env", "would not listen"),
+                              ("echo ETCD_DATA_DIR=/var/lib/x >>etcdd.env", "member's data"),
                               ("truncate -s 99 clients.crl", "no certificate revocation list"),
                               ("cp ../../other/m1/ca.crt .", "none of the CAs"),
                               ("cp ../../other/m1/* .", "directory is lost"),

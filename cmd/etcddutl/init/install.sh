@@ -27,7 +27,11 @@ fail() {
 }
 
 # Minimal systems lack cmp.
-same() { [ -e "$1" ] && [ -e "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
+if command -v cmp >/dev/null; then
+  same() { cmp -s -- "$1" "$2"; }
+else
+  same() { [ -e "$1" ] && [ -e "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
+fi
 
 # setting VARIABLE [FILE]
 setting() {
@@ -61,7 +65,7 @@ check_lines() {
 
 verify_folder() {
   if etcddutl init --help 2>/dev/null | grep -q '^ *verify '; then
-    etcddutl init verify --dir "$folder" >/dev/null
+    etcddutl init verify --dir "$folder"
   else
     echo "Note: the TLS files are not checked, because that needs an etcddutl newer than 1.2.0."
   fi

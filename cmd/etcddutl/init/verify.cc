@@ -120,6 +120,16 @@ absl::Status VerifyRevocations(base::FileSystem& disk, const std::string& folder
                   "cluster's directory, and run `etcddutl init renew`");
 }
 
+// It is no error, because an older copy may be all that the operator has.
+std::string WarningOfOlderCopy(const std::string& folder) {
+  const auto offered = ReadCertificate(base::JoinPath(folder, kServerCertificate));
+  const auto installed = ReadCertificate(Installed(kServerCertificate));
+  if (!offered.ok() || !installed.ok() || !offered->IsOlderThan(*installed)) return "";
+  return "Warning: this folder is from before the last renewal. An older copy of the directory "
+         "cannot revoke later certificates. Use the newest copy, or rotate the CA "
+         "(docs/security.md).\n";
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> VerifyFolder(const Request& request) {
@@ -138,7 +148,7 @@ absl::StatusOr<std::string> VerifyFolder(const Request& request) {
   ETCDD_RETURN_IF_ERROR(VerifyCertificate(*disk, request.dir, settings->member.host));
   ETCDD_RETURN_IF_ERROR(VerifyTrust(request.dir));
   ETCDD_RETURN_IF_ERROR(VerifyRevocations(*disk, request.dir));
-  return "The folder has no fault that shows without a start.\n";
+  return WarningOfOlderCopy(request.dir);
 }
 
 }  // namespace etcdd::utl::init

@@ -88,7 +88,9 @@ class TlsClusterPageTest(reader.PageTest):
 
     def test_a_revocation_outlives_the_directory(self):
         desk, machines = self.desk, self.cluster_of(3)
-        desk.do("etcddutl init client app && cp -r cluster old && etcddutl init renew")
+        desk.do("etcddutl init client app && cp -r cluster old")
+        desk.do("faketime -f +1h etcddutl init renew && " + _install("m1"))
+        self.assertIn("older copy", desk.do(_install("m1").replace("cluster", "old")))
         before = [m.servers() for m in machines]
         self.follow(self.below("Revoke a client"), desk)
         desk.do("rm -r cluster")

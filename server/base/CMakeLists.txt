@@ -38,6 +38,7 @@ etcdd_library(
     log/log_sampler.cc
     json.cc
     disk/disk_budget.cc
+    disk/permissions.cc
   HEADERS
     json.h
     abseil.h
@@ -55,6 +56,7 @@ etcdd_library(
     disk/error_number.h
     disk/files.h
     disk/held_paths.h
+    disk/permissions.h
     disk/volume.h
     disk/write_again.h
     disk/write_pacer.h

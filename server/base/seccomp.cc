@@ -28,6 +28,8 @@ constexpr auto kOptionalCalls = std::to_array<OptionalCall>({
     {SYS_fallocate, "fallocate"},
     {SYS_fchmod, "fchmod"},
     {SYS_fchown, "fchown"},
+    {SYS_fgetxattr, "fgetxattr"},
+    {SYS_fsetxattr, "fsetxattr"},
     {SYS_fstatfs, "fstatfs"},
     {SYS_getpriority, "getpriority"},
     {SYS_getrusage, "getrusage"},

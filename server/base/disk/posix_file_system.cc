@@ -19,6 +19,7 @@
 #include "server/base/disk/directories.h"
 #include "server/base/disk/error_number.h"
 #include "server/base/disk/held_paths.h"
+#include "server/base/disk/permissions.h"
 #include "server/base/disk/volume.h"
 #include "server/base/disk/write_pacer.h"
 #include "server/base/file_system.h"
@@ -62,10 +63,13 @@ absl::Status StatusOf(int result, const char* act, const std::string& path) {
   return result < 0 ? SystemError(-result, act, path) : absl::OkStatus();
 }
 
-class PosixFile final : public File {
+class PosixFile final : public File, public SystemFile {
  public:
   PosixFile(Descriptor fd, std::string path, std::shared_ptr<HeldPaths> held, bool is_new)
       : fd_(std::move(fd)), path_(std::move(path)), held_(std::move(held)), is_new_(is_new) {}
+
+  int descriptor() const override { return fd_.get(); }
+  const std::string& path() const override { return path_; }
 
   absl::Status ReadAt(uint64_t offset, size_t size, std::string* out) override {
     out->resize(size);

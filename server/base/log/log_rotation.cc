@@ -10,6 +10,8 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "server/base/disk/permissions.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::base {
@@ -80,12 +82,18 @@ absl::Status Deflate(z_stream* stream, std::string* input, int flush, File* to, 
   return absl::OkStatus();
 }
 
+void WarnOfPermissions(const absl::Status& set) {
+  if (set.ok()) return;
+  ETCDD_LOG(kWarn, "a new log file lacks the permissions of the old one", {LogField(set)});
+}
+
 // The compressed file takes the place of the other one only when it is whole.
 absl::Status Compress(FileSystem& fs, const std::string& path) {
   const std::string target = absl::StrCat(path, std::string(kCompressed));
   const std::string unfinished = absl::StrCat(target, std::string(kUnfinished));
   ETCDD_ASSIGN_OR_RETURN(const auto from, fs.Open(path, OpenMode::kRead));
   ETCDD_ASSIGN_OR_RETURN(const auto to, fs.Open(unfinished, OpenMode::kTruncate));
+  WarnOfPermissions(SetPermissions(*to, PermissionsOf(*from)));
   z_stream stream{};
   constexpr int kGzip = 15 + 16;  // window bits, and gzip's header
   if (deflateInit2(&stream, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzip, 8, Z_DEFAULT_STRATEGY) !=
@@ -173,6 +181,8 @@ void RotatingLogFile::Rotate() {
     parts_.fs->Rename(old_path, path_).IgnoreError();
     return;
   }
+  const absl::Status set = SetPermissions(**fresh, PermissionsOf(*file_));
+  parts_.background->Post([set] { WarnOfPermissions(set); });  // this thread holds the log's lock
   file_ = *std::move(fresh);
   size_ = 0;
   TidyLater();

@@ -91,7 +91,11 @@ absl::StatusOr<std::unique_ptr<Writer>> Writer::Open(base::FileSystem* fs, const
 absl::Status Writer::OpenFile(const MemberFacts* member) {
   const std::string directory = base::ParentOf(options_.path);
   if (!fs_->Exists(directory)) ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(*fs_, directory));
+  if (fs_->Exists(options_.path)) permissions_.reset();  // its creator has chosen them
   ETCDD_ASSIGN_OR_RETURN(auto file, fs_->Open(options_.path, base::OpenMode::kCreate));
+  if (const absl::Status set = base::SetPermissions(*file, permissions_); !set.ok()) {
+    ETCDD_LOG(kWarn, "a new log file lacks the permissions of the old one", {base::LogField(set)});
+  }
   ETCDD_ASSIGN_OR_RETURN(const bool locked, file->TryLock());
   if (!locked) {
     return absl::FailedPreconditionError(
@@ -203,7 +207,7 @@ void Writer::LeaveFile() {
   waiting_.insert(0, bodies);
   text_.clear();
   written_ = reached_ = 0;
-  file_.reset();
+  CloseFile();
 }
 
 absl::Status Writer::WriteText(bool sync) {
@@ -245,12 +249,17 @@ absl::Status Writer::PutFileAside() {
                          base::OldLogPaths(*fs_, options_.path));
   ETCDD_RETURN_IF_ERROR(
       fs_->Rename(options_.path, base::NextOldLogPath(options_.path, old, clock_->Wall())));
-  file_.reset();
+  CloseFile();
   // The next rotation finds a file that stays.
   for (size_t i = 0; old.size() - i >= options_.old_files_max && i < old.size(); ++i) {
     fs_->RemoveFile(old[i]).IgnoreError();
   }
   return absl::OkStatus();
+}
+
+void Writer::CloseFile() {
+  permissions_ = base::PermissionsOf(*file_);
+  file_.reset();
 }
 
 }  // namespace etcdd::audit

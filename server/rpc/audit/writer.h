@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/base/clock.h"
+#include "server/base/disk/permissions.h"
 #include "server/base/file_system.h"
 #include "server/rpc/audit/chain.h"
 #include "server/rpc/audit/event.h"
@@ -80,6 +81,7 @@ class Writer {
   void LeaveFile();
   absl::Status WriteText(bool sync);
   absl::Status PutFileAside();
+  void CloseFile();
 
   base::FileSystem* const fs_;
   const base::Clock* const clock_;
@@ -87,6 +89,8 @@ class Writer {
   const std::string member_;
 
   Chain chain_;
+  // Of the last closed file, for the next one.
+  std::optional<base::Permissions> permissions_;
   std::unique_ptr<base::File> file_;  // null in the middle of a rotation
   bool has_durable_name_ = false;
   uint64_t offset_ = 0;  // the file is synced up to here

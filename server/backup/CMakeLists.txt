@@ -7,10 +7,12 @@ etcdd_library(NAME etcdd_backup_stream
 
 # Work on data directories, while no member runs.
 etcdd_library(NAME etcdd_backup
-  SOURCES interop/etcd_members.cc interop/import_etcd.cc interop/receive_database.cc
+  SOURCES interop/newer_etcd.cc
+    interop/etcd_members.cc interop/import_etcd.cc interop/receive_database.cc
     backup_file.cc check_dir.cc damaged_log.cc damaged_store.cc data_dir_draft.cc new_members.cc
     offline.cc progress.cc restore.cc salvage.cc
-  HEADERS interop/etcd_members.h interop/import_etcd.h interop/receive_database.h
+  HEADERS interop/newer_etcd.h
+    interop/etcd_members.h interop/import_etcd.h interop/receive_database.h
     backup_file.h check_dir.h damaged_log.h damaged_store.h data_dir_draft.h offline.h progress.h
     restore.h salvage.h
   DEPENDS etcdd_backup_stream etcdd_bolt etcdd_config etcdd_datadir etcdd_membership

@@ -10,6 +10,7 @@
 #include "raft/codec.h"
 #include "server/apply/alarm_store.h"
 #include "server/backup/data_dir_draft.h"
+#include "server/backup/interop/newer_etcd.h"
 #include "server/backup/new_members.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
@@ -107,7 +108,9 @@ absl::StatusOr<std::unique_ptr<bolt::FileView>> OpenSource(base::FileSystem& fs,
     return absl::FailedPreconditionError(
         absl::StrCat(options.backup_path, " is no backup of etcd: it has no keys or no meta data"));
   }
-  return std::make_unique<bolt::FileView>(std::move(reader));
+  auto view = std::make_unique<bolt::FileView>(std::move(reader));
+  ETCDD_RETURN_IF_ERROR(CheckSnapshotVersion(*view));
+  return view;
 }
 
 // The log begins behind a snapshot that contains the members' entries: whoever joins later is sent

@@ -33,6 +33,7 @@ done
 # Fills Go's cache for the etcdctl of the tarball.
 (cd "$root/packaging/etcdctl" && "$root/tests/go.sh" build -o /dev/null go.etcd.io/etcd/etcdctl/v3)
 ./build_etcd.sh 3.6.4 etcdutl
+./build_etcd.sh 3.7.4 etcdutl
 ../bench/etcd37.sh clients
 ./build_versitygw.sh
 otlp_collector/build.sh

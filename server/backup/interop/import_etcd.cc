@@ -12,6 +12,7 @@
 #include "raft/types.h"
 #include "server/backup/data_dir_draft.h"
 #include "server/backup/interop/etcd_members.h"
+#include "server/backup/interop/newer_etcd.h"
 #include "server/backup/new_members.h"
 #include "server/base/coding.h"
 #include "server/base/disk/directories.h"
@@ -113,6 +114,9 @@ absl::StatusOr<Source> OpenSource(base::FileSystem& fs, const DataDir& dir) {
   ETCDD_ASSIGN_OR_RETURN(source.locked, wal::OpenSegments(fs, dir.WalDir(), source.segments,
                                                           wal::SegmentAccess::kAppend));
   ETCDD_ASSIGN_OR_RETURN(source.database, FindDatabase(fs, dir, source.mark.index));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ConsistentIndex(*source.database));
+  ETCDD_RETURN_IF_ERROR(
+      CheckDirectoryVersion(*source.database, applied, fs, dir.WalDir(), source.mark));
   return source;
 }
 

@@ -7,6 +7,7 @@ from manual import machine, reader
 
 class UpgradesPageTest(reader.PageTest):
     page = "docs/upgrades.md"
+    not_run = {"sh -e": "package_test does it on a machine with systemd"}
 
     def test_member_by_member(self):
         machines = self.three()

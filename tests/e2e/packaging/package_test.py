@@ -150,6 +150,22 @@ class PackageTest(case.ClusterTest):
         self.wait_for_boot()
         self.assertEqual(self.on_machine("etcdctl get greeting"), "greeting\nhello")
 
+        # An upgrade replaces an older unit, and keeps the operator's drop-in.
+        unit = "/etc/systemd/system/etcdd.service"
+        self.on_machine(f"printf '[Service]\\nEnvironment=FROM_OLD_UNIT=1\\n' >>{unit}; "
+                        f"mkdir -p {unit}.d; "
+                        f"printf '[Service]\\nEnvironment=FROM_DROP_IN=1\\n' >{unit}.d/own.conf; "
+                        "systemctl daemon-reload")
+        old_pid = self.main_pid()
+        upgrade, = (command.text for command in page.parse(page.read("docs/upgrades.md"))
+                    if command.heading == "With the tarball")
+        self.on_machine(upgrade.replace("amd64", architecture))
+        self.assertNotEqual(self.main_pid(), old_pid)
+        loaded = self.on_machine("systemctl show -p Environment etcdd")
+        self.assertEqual(re.findall(r"FROM_\w+", loaded), ["FROM_DROP_IN"])
+        self.on_machine(f"grep FROM_OLD_UNIT {unit}.~1~")
+        self.assertEqual(self.on_machine("etcdctl get greeting"), "greeting\nhello")
+
     def test_names_of_etcd_and_the_unit(self):
         self.apt("install /packages/etcdd.deb")
         self.apt("install etcd-server")

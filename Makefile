@@ -246,7 +246,7 @@ build_image = base=$$(docker/base-image.sh) && docker build --build-arg BASE_IMA
 
 image: $(if $(ON_DEBIAN),bundle)
 	$(if $(ON_DEBIAN),rm -rf build/image && packaging/tarball.py build/image $(BUNDLE))
-	$(call build_image,$(if $(ON_DEBIAN),build/image/*.tar.gz))
+	$(call build_image,$(if $(ON_DEBIAN),build/image/etcdd-*.tar.gz))
 
 new-release:
 	python3 -B packaging/new_release.py $(NEW_VERSION)
@@ -262,7 +262,7 @@ release-files:
 	$(IN_CONTAINER) release-files-in-container
 	mv build/bookworm/publish build/
 	install -D -m 644 -t build/image build/publish/etcdd-v$(VERSION)-linux-amd64.tar.gz
-	$(call build_image,build/image/*.tar.gz,--no-cache)
+	$(call build_image,build/image/etcdd-*.tar.gz,--no-cache)
 	docker run --rm etcdd:$(VERSION) etcdd --version | grep -Fx 'etcdd Version: $(BUILD_VERSION)'
 	docker save --output build/publish/etcdd-v$(VERSION)-image-amd64.tar etcdd:$(VERSION)
 	gzip --no-name build/publish/*.tar

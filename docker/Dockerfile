@@ -39,15 +39,19 @@ ARG JOBS=
 ARG ETCDD_SOURCE_STAMP=
 ARG ETCDD_DEBIAN_MIRROR=
 ARG ETCDD_DEBIAN_SECURITY_MIRROR=
+# The second names are hard links, because `docker cp` copies a symbolic link without its target.
+# Earlier images had etcdctl in /usr/bin.
 RUN if [ -z "$TARBALL" ]; then \
       apt-get update -qq && apt-get install -y -qq --no-install-recommends make \
-      && make tarball JOBS="$JOBS" && TARBALL=$(echo build/dist/*.tar.gz); fi \
- && mkdir -p /unpacked /image/bin /image/share/doc/etcdd \
+      && make tarball JOBS="$JOBS" && TARBALL=$(echo build/dist/etcdd-*.tar.gz); fi \
+ && mkdir -p /unpacked /image/bin /image/local/bin /image/local/share/doc/etcdd \
  && tar -xzf "$TARBALL" --strip-components=1 -C /unpacked \
  && cd /unpacked \
- && mv etcdd etcddutl etcdctl /image/bin \
- && mv LICENSE NOTICE licenses sbom.cdx.json /image/share/doc/etcdd \
+ && mv etcdd etcddutl etcdctl /image/local/bin \
+ && mv LICENSE NOTICE licenses sbom.cdx.json /image/local/share/doc/etcdd \
+ && cd /image/local/bin \
+ && ln etcdd etcd && ln etcddutl etcdutl && ln etcdctl /image/bin \
  && rm -r /unpacked
 
 FROM runtime
-COPY --from=builder /image /usr/local
+COPY --from=builder /image /usr

@@ -63,8 +63,5 @@ echo 'etcdd:x:2379:2379:etcdd:/var/lib/etcd:/usr/sbin/nologin' >>etc/passwd
 echo 'etcdd:x:2379:' >>etc/group
 # Group 0 is that of root without capabilities, and of users that the image does not know.
 install -d -o 2379 -g 0 -m 770 var/lib/etcd var/lib/etcd-peers var/backups/etcd
-# Where earlier images had the data and etcdctl.
+# Where earlier images had the data.
 ln -s etcd var/lib/etcdd
-ln -s ../local/bin/etcdctl usr/bin/etcdctl
-ln -s etcdd usr/local/bin/etcd
-ln -s etcddutl usr/local/bin/etcdutl

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""tarball.py OUT BUNDLE...: writes into the folder OUT one tarball for each result of bundle.py,
-and SHA256SUMS. It adds etcdctl, which it builds with Go, the manual and the systemd unit."""
+"""tarball.py OUT BUNDLE...: writes into the folder OUT two tarballs for each result of bundle.py,
+and SHA256SUMS. The second has etcd's name and folder name, which installers such as kubespray
+expect. It adds etcdctl, which it builds with Go, the manual and the systemd unit."""
 
 import gzip
 import hashlib
@@ -94,18 +95,22 @@ def pack(folder: Path, tarball: Path, time: int) -> None:
         archive.add(folder, folder.name, filter=normalize)  # in sorted order
 
 
-def write_tarball(bundle: Path, out: Path) -> Path:
+def etcd_version() -> str:
+    header = (ROOT / "server/config/version.h").read_text("utf-8")
+    return header.split('kEtcdVersion = "')[1].split('"')[0]
+
+
+def write_tarballs(bundle: Path, out: Path) -> list[Path]:
     sbom = json.loads((bundle / "sbom.cdx.json").read_text("utf-8"))
     facts = {each["name"]: each["value"] for each in sbom["metadata"]["properties"]}
     architecture = facts["etcdd:architecture"]
     release = sbom["metadata"]["component"]["version"].split("+")[0]
-    name = f"etcdd-v{release}-linux-{architecture}"
     for each in sbom["components"]:
         if not (bundle / f"licenses/{each['name']}.txt").exists():
             sys.exit(f"{bundle} lacks the license of {each['name']}: build it on a system whose "
                      "dpkg keeps /usr/share/doc/*/copyright")
     with tempfile.TemporaryDirectory(dir=out) as scratch:
-        folder = Path(scratch, name)
+        folder = Path(scratch, "files")
         shutil.copytree(bundle, folder)
         for binary, etcd_name in ETCD_NAMES.items():
             if needs := unportable_needs(folder / binary):
@@ -114,8 +119,12 @@ def write_tarball(bundle: Path, out: Path) -> Path:
         sbom["components"] += add_etcdctl(folder, architecture)
         (folder / "sbom.cdx.json").write_text(json.dumps(sbom, indent=2) + "\n", "utf-8")
         add_text_files(folder)
-        pack(folder, Path(scratch, "new"), int(facts["etcdd:source-time"]))
-        return Path(scratch, "new").replace(out / f"{name}.tar.gz")
+        tarballs = []
+        for product in f"etcdd-v{release}", f"etcd-v{etcd_version()}":
+            folder = folder.rename(folder.with_name(f"{product}-linux-{architecture}"))
+            pack(folder, Path(scratch, "new"), int(facts["etcdd:source-time"]))
+            tarballs.append(Path(scratch, "new").replace(out / f"{folder.name}.tar.gz"))
+        return tarballs
 
 
 def main() -> None:
@@ -123,7 +132,7 @@ def main() -> None:
         sys.exit(__doc__)
     out, *bundles = (Path(argument).resolve() for argument in sys.argv[1:])
     out.mkdir(parents=True, exist_ok=True)
-    tarballs = sorted(write_tarball(bundle, out) for bundle in bundles)
+    tarballs = [path for bundle in bundles for path in write_tarballs(bundle, out)]
     (out / "SHA256SUMS").write_text("".join(
         f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n" for path in tarballs))
     print(*tarballs, sep="\n")

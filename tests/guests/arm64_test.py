@@ -56,7 +56,7 @@ def _extract(folder):
 
 class Arm64Test(unittest.TestCase):
     def test_a_write_survives_a_crash_and_a_restore(self):
-        tarballs = list(guest_image.ROOT.glob("build/dist/*-arm64.tar.gz"))
+        tarballs = list(guest_image.ROOT.glob("build/dist/etcdd-*-arm64.tar.gz"))
         self.assertTrue(tarballs, "build/dist has no arm64 tarball. Run: make dist")
         system = guest_image.cached(repr(_PACKAGES), _extract)
         scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))

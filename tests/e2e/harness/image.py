@@ -46,12 +46,13 @@ def base(release=RELEASE):
 
 def build(tag):
     """Makes the image that users get, from the tarball under test. Raises AssertionError without a
-    base image."""
+    base image. The second tag keeps all layers in Docker's cache for the next test."""
     with tempfile.TemporaryDirectory(prefix="etcdd-image-") as context:
         shutil.copytree(ROOT / "docker", f"{context}/docker")
         shutil.copy(tarball.path(), f"{context}/etcdd.tar.gz")
         run("docker", "build", "--build-arg", f"BASE_IMAGE={base('bookworm')}", "--build-arg",
-            "TARBALL=etcdd.tar.gz", "--file", "docker/Dockerfile", "--tag", tag, ".", cwd=context)
+            "TARBALL=etcdd.tar.gz", "--file", "docker/Dockerfile", "--tag", tag, "--tag",
+            "etcdd-under-test", ".", cwd=context)
 
 
 def remove(tag):

@@ -20,9 +20,9 @@ def bundle():
 
 
 def write(folder):
-    """Makes a tarball and SHA256SUMS in the folder. Returns the tarball."""
+    """Makes both tarballs and SHA256SUMS in the folder. Returns the one with etcdd's name."""
     return pathlib.Path(subprocess.check_output([ROOT / "packaging/tarball.py", folder, bundle()],
-                                                text=True).strip())
+                                                text=True).splitlines()[0])
 
 
 def path():

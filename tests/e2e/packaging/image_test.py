@@ -65,6 +65,19 @@ class ImageTest(backup_case.BackupTest):
         self.assertIn("etcdd Version",
                       image.run("docker", "run", "--rm", copy, "/etcd", "--version"))
 
+    def test_kubespray_runs_it_and_takes_each_tool_with_docker_cp(self):
+        name = self.container("/usr/local/bin/etcd", options=[
+            "--memory=512M", "--env=ETCD_DATA_DIR=/var/lib/etcd", "--env=ETCD_PROXY=off",
+            "--env=ETCD_TAKE_OVER_ETCD_DATA=True"])
+        for tool, word in (("local/bin/etcd", "--version"), ("local/bin/etcdd", "--version"),
+                           ("local/bin/etcdutl", "version"), ("local/bin/etcddutl", "version"),
+                           ("local/bin/etcdctl", "version"), ("bin/etcdctl", "version")):
+            with tempfile.TemporaryDirectory() as alone:
+                image.run("docker", "cp", f"{name}:/usr/{tool}", alone)
+                self.assertIn("ersion: 3.7", image.run(f"{alone}/{os.path.basename(tool)}", word))
+        self.await_healthy(name)
+        self.put_and_get(name)
+
     def test_it_has_what_backups_to_s3_need(self):
         # No program links libcurl, so a start does not show what is missing.
         found = image.run("docker", "run", "--rm", self.name, "sh", "-c",

@@ -36,6 +36,13 @@ class TarballBuildTest(case.ProcessesTest):
         self.assertEqual([each.name for each in entries if each.isreg() and each.mode == 0o755],
                          [f"{self.unpacked.name}/{name}" for name in _BINARIES])
 
+    def test_the_second_tarball_differs_only_in_having_etcd_s_name(self):
+        version = image.run(self.unpacked / "etcd", "--version").split()[2]
+        name = f"etcd-v{version}-linux-{self.unpacked.name.rpartition('-')[2]}"
+        image.run("tar", "-xzf", tarball.path().with_name(f"{name}.tar.gz"), "-C", self.scratch)
+        self.assertEqual(os.listdir(self.scratch), [name])
+        image.run("diff", "--recursive", "--no-dereference", self.unpacked, self.scratch / name)
+
     def test_the_binaries_are_those_that_all_tests_and_benchmarks_run(self):
         for built, names in ((member.etcdd_binary(), ("etcdd", "etcd")),
                              (backup_case.utl_binary(), ("etcddutl", "etcdutl"))):
@@ -47,6 +54,7 @@ class TarballBuildTest(case.ProcessesTest):
         first = tarball.write(self.scratch / "first")
         self.addCleanup(os.umask, os.umask(0o077))
         image.run("cmp", first, tarball.write(self.scratch / "second"))
+        image.run("cmp", "first/SHA256SUMS", "second/SHA256SUMS", cwd=self.scratch)
         image.run("sha256sum", "--check", "SHA256SUMS", cwd=first.parent)
 
     def test_libcurl_cannot_bind_to_the_bundled_openssl(self):

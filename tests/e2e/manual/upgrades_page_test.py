@@ -7,7 +7,7 @@ from manual import machine, reader
 
 class UpgradesPageTest(reader.PageTest):
     page = "docs/upgrades.md"
-    not_run = {"sh -e": "package_test does it on a machine with systemd"}
+    not_run = dict.fromkeys(("sha256sum", "diff", "sh -e"), "package_test does it under systemd")
 
     def test_member_by_member(self):
         machines = self.three()

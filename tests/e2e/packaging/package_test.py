@@ -157,9 +157,10 @@ class PackageTest(case.ClusterTest):
                         f"printf '[Service]\\nEnvironment=FROM_DROP_IN=1\\n' >{unit}.d/own.conf; "
                         "systemctl daemon-reload")
         old_pid = self.main_pid()
-        upgrade, = (command.text for command in page.parse(page.read("docs/upgrades.md"))
-                    if command.heading == "With the tarball")
-        self.on_machine(upgrade.replace("amd64", architecture))
+        _, difference, _ = (self.on_machine(command.text.replace("amd64", architecture))
+                            for command in page.parse(page.read("docs/upgrades.md"))
+                            if command.heading == "With the tarball")
+        self.assertIn("< Environment=FROM_OLD_UNIT", difference)
         self.assertNotEqual(self.main_pid(), old_pid)
         loaded = self.on_machine("systemctl show -p Environment etcdd")
         self.assertEqual(re.findall(r"FROM_\w+", loaded), ["FROM_DROP_IN"])

@@ -94,19 +94,20 @@ class KubesprayTest(distribution_case.DistributionTest):
     def play(self, hosts, program, version, extra):
         """One run of the role. Returns the hosts that it has restarted."""
         running = [host for host in hosts if host.alive()]
-        new = [host for host in hosts if host not in running]
+        stopped = [host for host in hosts if host not in running]
         outdated = [host for host in running if version not in image.run(host.program, "--version")]
+        # kubespray takes a cluster with a member that is down for a new one.
+        exists = running and len(running) == len(self.members(running[0]))
         for host in hosts:
             host.install(program)
-            self.configure(host, hosts, "existing" if running else "new", extra)
-        if running:
-            self.ctl(running[0], "endpoint", "--cluster", "status")
-            self.ctl(running[0], "endpoint", "--cluster", "health")
-            for host in new:
-                self.add(host, running[0])
-                for other in running:
-                    self.assertIn(host.peer_url, self.members(other))
-        self.start(*new)
+            self.configure(host, hosts, "existing" if exists else "new", extra)
+        for host in stopped if exists else ():
+            self.add(host, running[0])
+            for other in running:
+                self.assertIn(host.peer_url, self.members(other))
+        self.start(*stopped)
+        for check in "status", "health":
+            self.ctl(hosts[0], "endpoint", "--cluster", check)
         for host in outdated:
             self.ctl(host, "snapshot", "save", f"{host.scratch}/snapshot.db")
             self.assertEqual(host.terminate(), 0)

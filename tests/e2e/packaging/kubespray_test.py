@@ -122,6 +122,9 @@ class KubesprayTest(distribution_case.DistributionTest):
     def test_from_etcd(self):
         etcd = reader.built(_ETCD, "etcd")
         self.play(self.hosts, etcd, _ETCD, {})
+        for host in self.hosts:  # a new cluster takes some seconds to decide its version
+            self.insist(lambda host=host: self.assertIn(
+                '"storageVersion":"3.6.0"', self.ctl(host, "endpoint", "status", "-w", "json")))
         self.assertEqual(self.play_with_etcdd(self.hosts), self.hosts)
         self.assertEqual(self.play_with_etcdd(self.hosts), [])
 

@@ -57,8 +57,9 @@ std::string LostWritesRemedy(const BackupConfig& config, const archive::DryRun& 
   return absl::StrCat(
       forced,
       "If an old member's disk is left, it may hold later writes: fetch those first "
-      "(docs/lost-writes.md). Add --put-back to fetch them. Then give up the rest on a member's "
-      "machine with ",
+      "(docs/lost-writes.md). Read the list, because it includes deletions. If you went back to "
+      "undo a mistake, fetch only a --prefix that it did not touch. Add --put-back to fetch them. "
+      "Then give up the rest on a member's machine with ",
       AcceptLossCommand(config, found), ".");
 }
 

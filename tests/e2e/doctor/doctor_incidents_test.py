@@ -128,12 +128,14 @@ class IncidentsTest(unittest.TestCase):
 
     def test_03_expired_certificates(self):
         def expire(path):
-            self.desk.do(f"faketime '3 days ago' openssl x509 -days 1 -in '{path}' -out old.crt "
-                         f"-CA */ca/ca.crt -CAkey */ca/ca.key && cat old.crt >'{path}'")
-        expire("the shop/admin/client.crt")
+            self.desk.do(
+                f"openssl x509 -x509toreq -copy_extensions copy -in '{path}.crt' -key '{path}.key' "
+                "| faketime '3 days ago' openssl x509 -req -copy_extensions copy -days 1 -CA "
+                f"*/ca/ca.crt -CAkey */ca/ca.key -out old.crt && cat old.crt >'{path}.crt'")
+        expire("the shop/admin/client")
         self.first("certificate_expired", "client certificate")
         for m in self.members:
-            expire(m.path("/etc/etcdd/server.crt"))
+            expire(m.path("/etc/etcdd/server"))
         self.run_steps(*commands_in(self.first("certificate_expired", "its certificate")))
         self.assert_over()
 

@@ -45,6 +45,7 @@ class FlippedBitTest(ArchiveTest):
         with api.Client(m.endpoint) as client:
             login = logins.log_in(client, "root", password)
         with api.Client(m.endpoint, metadata=login) as root:
+            root.hash_kv()  # reads the history too
             return {kv.key: kv.value for kv in root.get(b"\0", range_end=b"\0").kvs}
 
     def lived(self, *flags, restored=False, compacts=True):
@@ -91,9 +92,14 @@ class FlippedBitTest(ArchiveTest):
     def follow_advice(self, m):
         """Returns the command that has brought the member back, and its output."""
         m.launch()
-        self.until("data, or an exit", lambda: not m.alive() or (
-            m.ready in m.messages() and self.pairs(m)))
-        if m.alive():
+
+        def serves():
+            try:
+                return m.ready in m.messages() and self.check(m, "") == []
+            except (AssertionError, grpc.RpcError):
+                m.wait()  # it may meet the damage at any time, and must exit then
+                return False
+        if self.until("data, or an exit", lambda: serves() if m.alive() else "exit") != "exit":
             return "none", ""
         advice = m.log()[-1]["error"]
         command = re.search(r"`etcddutl ((backup restore|salvage) [^`]+)`", advice)
@@ -144,7 +150,8 @@ class FlippedBitTest(ArchiveTest):
             flip(home / path.relative_to(sample), offset)
             with self.subTest(file=path.name, offset=offset):
                 remedy, said = self.follow_advice(m)
-                self.check(m, said)
+                if remedy != "none":
+                    self.check(m, said)
                 outcomes.add((path.suffix, remedy, "lost:" in said))
             m.kill()
         return outcomes

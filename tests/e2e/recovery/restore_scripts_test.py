@@ -16,7 +16,8 @@ TICKS = ("--heartbeat-interval", "10", "--election-timeout", "100")
 def etcdutl(*arguments):
     script = pathlib.Path(__file__).resolve().parents[1] / "build_etcd.sh"
     program = subprocess.check_output([script, RELEASE, "etcdutl"], text=True).strip()
-    subprocess.run([program, *arguments], check=True, stdout=subprocess.DEVNULL)
+    ended = subprocess.run([program, *arguments], check=False, capture_output=True, text=True)
+    assert ended.returncode == 0, ended.stderr
 
 
 class RestoreScriptsTest(mixed_case.MixedCase, BackupTest):

@@ -7,6 +7,8 @@ import shutil
 import subprocess
 import unittest
 
+import grpc
+
 import api
 import wal_file
 from backup_case import utl_json
@@ -123,6 +125,8 @@ class SalvageTest(ProcessesTest):
     def test_a_restarted_survivor_gives_a_snapshot(self):
         cluster = self.started(2)
         m = self.leader_of(cluster)
+        self.until("a version", lambda: any("cluster version is updated" in one.messages()
+                                            for one in cluster.members))
         self.fill(self.clients[m], 0, 10)
         self.clients[m].put(b"last", b"v")  # with it the log notes that the others are committed
         for one in cluster.members:
@@ -141,6 +145,13 @@ class SalvageTest(ProcessesTest):
             file.write(self.until("a snapshot", snapshot))
         for path, keys in (exported, [11]), (sent, [10, 11]):
             self.assertIn(json.loads(utl_json("snapshot", "status", path).stdout)["totalKey"], keys)
+
+    def test_a_member_that_never_had_data_gives_no_snapshot(self):
+        m = self.cluster(2, "--election-timeout", "500").members[0].launch()
+        client = self.client(m)
+        self.until("its status", client.status)
+        with self.assertRaises(grpc.RpcError):
+            next(client.Snapshot(api.message("SnapshotRequest")(), timeout=2))
 
     def test_refused_while_a_member_runs(self):
         m = self.member().start()

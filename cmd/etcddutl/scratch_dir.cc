@@ -10,12 +10,13 @@
 
 namespace etcdd::utl {
 
-absl::StatusOr<std::unique_ptr<ScratchDir>> ScratchDir::Make(const std::string& parent) {
+absl::StatusOr<std::unique_ptr<ScratchDir>> ScratchDir::Make(const std::string& parent,
+                                                             const char* argument) {
   std::string path = parent + "/etcddutl-scratch-XXXXXX";
   if (mkdtemp(path.data()) == nullptr) {
     return absl::FailedPreconditionError(absl::StrCat("cannot make scratch space in ", parent, ": ",
-                                                      std::strerror(errno),
-                                                      ". Name another --scratch-dir"));
+                                                      std::strerror(errno), ". Name another ",
+                                                      argument));
   }
   return std::unique_ptr<ScratchDir>(new ScratchDir(std::move(path)));
 }

@@ -13,7 +13,9 @@ namespace etcdd::utl {
 // A new directory that only this user can read. The destructor removes it.
 class ScratchDir {
  public:
-  static absl::StatusOr<std::unique_ptr<ScratchDir>> Make(const std::string& parent);
+  // An error tells the operator to change `argument`.
+  static absl::StatusOr<std::unique_ptr<ScratchDir>> Make(const std::string& parent,
+                                                          const char* argument = "--scratch-dir");
   ~ScratchDir();
   ScratchDir(const ScratchDir&) = delete;
   ScratchDir& operator=(const ScratchDir&) = delete;

@@ -1,14 +1,13 @@
 #include "cmd/etcddutl/source.h"
 
-#include <cerrno>
-#include <cstdlib>
-#include <cstring>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/scratch_dir.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "mvcc/bolt/file_view.h"
 #include "server/backup/apply_wal.h"
+#include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/shell_word.h"
@@ -37,24 +36,16 @@ absl::StatusOr<uint64_t> LastIndexOfLog(base::FileSystem& fs, const server::Data
 
 // A database in a temporary directory.
 struct ScratchDatabase {
-  ~ScratchDatabase() {
-    backend.reset();
-    if (!path.empty()) ThisMachine().fs->RemoveTree(path).IgnoreError();
-  }
-  std::string path;
+  std::unique_ptr<ScratchDir> dir;  // outlives `backend`
   std::shared_ptr<mvcc::Backend> backend;
 };
 
 absl::StatusOr<Source> CopyWithWal(const backup::Offline& offline, const server::DataDir& dir,
                                    const mvcc::Backend& stored, const std::string& beside) {
   ETCDD_RETURN_IF_ERROR(server::FindOwner(*offline.fs, dir).status());
-  std::string path = beside + ".scratch-XXXXXX";
-  if (mkdtemp(path.data()) == nullptr) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("cannot make scratch space beside ", beside, ": ", std::strerror(errno)));
-  }
   const auto copy = std::make_shared<ScratchDatabase>();
-  copy->path = path;
+  ETCDD_ASSIGN_OR_RETURN(copy->dir, ScratchDir::Make(base::ParentOf(beside), "FILE"));
+  const std::string path = copy->dir->PathOf("database");
   ETCDD_LOG(kInfo, "applying the WAL to a copy of the database", {{"path", path}});
   ETCDD_ASSIGN_OR_RETURN(copy->backend, offline.open_backend(path));
   ETCDD_RETURN_IF_ERROR(

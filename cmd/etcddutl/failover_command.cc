@@ -64,7 +64,8 @@ absl::Status ConfirmFailover(const server::Config& config, server::FailoverReque
   request.is_dry_run = true;
   ETCDD_RETURN_IF_ERROR(FailOverHere(config, std::move(request)));
   return Confirm({"Make " + config.name + " the only voter, and remove all other members",
-                  "Give up the writes that this member lacks"},
+                  "Give up the writes that this member lacks",
+                  "Bump the revision, and drop the history before it"},
                  consent);
 }
 

@@ -74,7 +74,8 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Do what the detail says. Otherwise it goes on by itself (docs/auto-membership.md)."},
       {"no_quorum", kCritical,
        "Too few voters answer: the cluster is down, or this member is cut off.",
-       "Bring the others back; that loses no write. If they are lost for good, make sure that they "
+       "Bring the others back; that loses no write. A member that says it is empty has lost its "
+       "data, and cannot help. If they are lost for good, make sure that they "
        "stay stopped. Then run these on one surviving member or standby: `systemctl stop etcdd`, "
        "and `etcddutl failover --env-file /etc/default/etcdd --dry-run`. If that names another "
        "member with more writes, use that one. Otherwise run `etcddutl failover --env-file "

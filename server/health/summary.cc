@@ -24,6 +24,10 @@ bool IsAnyKind(const v1::Condition& condition, std::initializer_list<base::Condi
 
 Gravity GravityOf(const v1::Condition& condition, bool is_of_learner, bool lacks_leader) {
   using enum base::ConditionKind;
+  // Their remedies need a quorum.
+  if (lacks_leader && IsAnyKind(condition, {kNoSpaceAlarm, kKeyMemoryFull})) {
+    return Gravity::kLostVoter;
+  }
   if (condition.severity() == v1::Condition::CRITICAL) return Gravity::kOutage;
   if (condition.severity() != v1::Condition::WARNING) return Gravity::kUnknown;
   if (!is_of_learner && IsAnyKind(condition, {kMemberUnreachable, kPeerLinkDown})) {

@@ -129,6 +129,12 @@ TEST_F(HealthReportTest, TheGravestConditionComesFirst) {
       "backup_two_clusters member_unreachable peer_port_open log_loses_lines backup_not_tested ");
 }
 
+TEST_F(HealthReportTest, ARemedyThatNeedsAQuorumComesAfterTheOutage) {
+  Add(kNoSpaceAlarm);
+  Add(kNoLeader);
+  EXPECT_EQ(Order(), "no_leader nospace_alarm ");
+}
+
 TEST_F(HealthReportTest, TheCauseOfAnOutageComesBeforeItAndAStandbyAfterIt) {
   replies_.mutable_members(2)->set_is_learner(true);
   VitalsOf(3).set_is_standby(true);

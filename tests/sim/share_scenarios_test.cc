@@ -113,9 +113,10 @@ TEST_F(ShareScenario, AFailedLeadershipTransferDropsNoWriteOfAFollowersWindow) {
   SimMember* const leader = Leader();
   SimMember* const follower = Follower(0);
   SimMember* const target = Follower(1);
-  Cut(target, true);
-  leader->strand().Post([leader, id = IdOf(target)] {
-    leader->server().leadership().Move(id, [](const absl::Status&, const std::string&) {});
+  RunFor(absl::Seconds(1));
+  leader->strand().Post([this, leader, target] {
+    leader->server().leadership().Move(IdOf(target), [](const auto&...) {});
+    Cut(target, true);
   });
   for (int i = 0; i < 10; ++i) {
     RunFor(absl::Milliseconds(20));

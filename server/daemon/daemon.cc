@@ -159,6 +159,9 @@ class Daemon {
     if (config_.memory_lock) ETCDD_RETURN_IF_ERROR(LockMemory());
     ETCDD_RETURN_IF_ERROR(backup_.Open());
     ETCDD_RETURN_IF_ERROR(backup::FinishTakeOver(*fs_, dir_));
+    if (config_.initial_cluster_state == "new") {
+      ETCDD_RETURN_IF_ERROR(backup::CheckNoRestoreWasBlocked(*fs_, dir_));
+    }
     ShareHeapWith(*background_);  // it loads images; this thread becomes the loop's
     ETCDD_RETURN_IF_ERROR(run_.emplace(&config_, PartsOfRun()).Open());
     server_ = run_->server();

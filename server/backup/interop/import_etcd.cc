@@ -330,17 +330,6 @@ absl::Status MakeWayForRestoredFiles(base::FileSystem& fs, const DataDir& dir) {
   return RenameIfPresent(fs, kept, aside);
 }
 
-// The operator may also want a member without data, so this is no error.
-void WarnOfBlockedRestore(base::FileSystem& fs, const DataDir& dir) {
-  for (const std::string& name : fs.List(dir.root()).value_or(std::vector<std::string>())) {
-    if (!name.starts_with("member.")) continue;
-    ETCDD_LOG(kWarn,
-              "this member has no data, but old data is set aside here; if etcdutl has refused to "
-              "restore into this directory, move the old data out and restore again",
-              {{"path", JoinPath(dir.root(), name)}});
-  }
-}
-
 }  // namespace
 
 absl::Status ImportEtcd(const Offline& offline, const DataDir& from, const DataDir& to) {
@@ -446,7 +435,6 @@ std::string KeptMemberDir(base::FileSystem& fs, const DataDir& dir) {
 absl::Status FinishTakeOver(base::FileSystem& fs, const DataDir& dir) {
   const bool has_member = fs.Exists(dir.MemberDir());
   if (!fs.Exists(has_member ? TakenDbFile(dir) : ReadyMemberDir(dir))) {
-    if (!has_member) WarnOfBlockedRestore(fs, dir);
     ETCDD_RETURN_IF_ERROR(MakeWayForRestoredFiles(fs, dir));
     // Until that file exists, the place of the kept files is the only sign of a take-over.
     return fs.Exists(dir.EtcdLogEndFile()) ? MoveKeptFilesIntoMember(fs, dir) : absl::OkStatus();
@@ -455,6 +443,22 @@ absl::Status FinishTakeOver(base::FileSystem& fs, const DataDir& dir) {
             {{"data-dir", dir.root()}});
   return has_member ? CompleteTakeOver(fs, dir)
                     : RenameIfPresent(fs, ReadyMemberDir(dir), dir.MemberDir());
+}
+
+absl::Status CheckNoRestoreWasBlocked(base::FileSystem& fs, const DataDir& dir) {
+  if (fs.Exists(dir.MemberDir())) return absl::OkStatus();
+  for (const std::string& name : fs.List(dir.root()).value_or(std::vector<std::string>())) {
+    if (name != server::kKeptMemberName && name != server::kRemovedMemberName &&
+        !name.starts_with(server::kReplacedMemberPrefix) &&
+        !name.starts_with(server::kUnusedMemberPrefix)) {
+      continue;
+    }
+    return absl::FailedPreconditionError(absl::StrCat(
+        dir.MemberDir(), " is gone, and old data is set aside in ", JoinPath(dir.root(), name),
+        ". etcd's etcdutl refuses to restore beside that. Move it out of the data directory. Then "
+        "restore again, or start the member to create an empty cluster"));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace etcdd::backup

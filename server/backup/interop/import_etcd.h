@@ -45,4 +45,8 @@ std::string KeptMemberDir(base::FileSystem& fs, const server::DataDir& dir);
 // directory is looked at.
 absl::Status FinishTakeOver(base::FileSystem& fs, const server::DataDir& dir);
 
+// FailedPrecondition: `member` was deleted beside files that etcdd has set aside. A restore script
+// for etcd has then failed, and a new cluster would serve an empty store in place of the backup.
+absl::Status CheckNoRestoreWasBlocked(base::FileSystem& fs, const server::DataDir& dir);
+
 }  // namespace etcdd::backup

@@ -54,6 +54,17 @@ class RestoreScriptsTest(mixed_case.MixedCase, BackupTest):
             etcdutl("snapshot", "restore", self.backup, "--data-dir", m.data_dir)
             self.assert_restored(m)
 
+    def test_no_empty_store_serves_after_old_files_have_stopped_a_script(self):
+        m = self.migrated()
+        old = m.data_dir + "/member"
+        for name in "member.etcd", "member.removed", "member.replaced.1", "member.unused.1":
+            old = shutil.move(old, f"{m.data_dir}/{name}")
+            self.assertEqual(m.run_to_end(), 1)
+            self.assertIn("old data is set aside in " + old, m.log_text())
+        shutil.rmtree(old)
+        etcdutl("snapshot", "restore", self.backup, "--data-dir", m.data_dir)
+        self.assert_restored(m)
+
     def test_a_script_moves_restored_files_in(self):
         m = self.migrated()
         shutil.move(m.data_dir + "/member/member.etcd", m.data_dir)

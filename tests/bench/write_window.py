@@ -9,7 +9,6 @@ Prints a Markdown table. Its cells are the medians of the rounds, without / with
 puts are summed.
 """
 
-import argparse
 import concurrent.futures
 import itertools
 import os

@@ -145,7 +145,8 @@ class DoctorTest(DoctorCase):
             lambda report: names(report) == ["nospace_alarm", "member_unreachable"], asked)
         self.assertEqual([each["member"] for each in report["conditions"]], ["m2", "m2"])
         second.kill()
-        self.report_where(lambda report: names(report)[-2:] == ["no_quorum", "no_leader"], asked)
+        last = ["no_quorum", "no_leader", "nospace_alarm"]
+        self.report_where(lambda report: names(report)[-3:] == last, asked)
 
     def test_etcd(self):
         self.check_older_cluster(kind=member.StockEtcd)

@@ -6,7 +6,7 @@
 // etcd keeps a bbolt file at member/snap/db, which tells the two apart. It would make a new one
 // where it is missing, and go on with our log. It cannot open a directory, and tools that copy the
 // file or look whether it exists notice too.
-// Where etcdd took over from etcd, <data-dir>/member.etcd is etcd's former member directory.
+// Where etcdd took over from etcd, member/member.etcd is etcd's former member directory.
 //
 // Thread-safe: const after construction.
 

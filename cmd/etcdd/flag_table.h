@@ -1,7 +1,7 @@
 #pragma once
 
 // etcd's flags in one table: what etcdd knows of each, and how far it goes. Parsing, help and
-// docs/compatibility.md all follow this table.
+// docs/reference/flags.md all follow this table.
 
 #include <string_view>
 

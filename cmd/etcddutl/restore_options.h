@@ -1,7 +1,7 @@
 #pragma once
 
 // Turns the flags of a restore into its options, and chooses the members of the restored cluster
-// (docs/backup.md, "Which members a restore creates").
+// (docs/reference/recovery.md, "The member list").
 
 #include <string>
 #include <vector>

@@ -22,7 +22,7 @@ void AddConsoleCommand(CLI::App& app, std::function<absl::Status()>& run);
 // `migrate-cluster`: looks at a running cluster that changes from etcd to etcdd, and says what to
 // do next, or does it.
 void AddMigrateCluster(CLI::App& app, std::function<absl::Status()>& run);
-// `resize`: makes a cluster's list of members equal to a given one (docs/auto-membership.md).
+// `resize`: makes a cluster's list of members equal to a given one (docs/membership.md).
 void AddResizeCommand(CLI::App& app, std::function<absl::Status()>& run);
 // `failover`: makes a stopped member the only voter of its cluster (docs/sites.md).
 void AddFailoverCommand(CLI::App& app, std::function<absl::Status()>& run);

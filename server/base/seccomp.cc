@@ -21,7 +21,7 @@ struct OptionalCall {
   bool permitted = true;
 };
 
-// Each fails without an effect for the arguments (-1, 0, ...). docs/host.md says what each is for.
+// Each fails without an effect for the arguments (-1, 0, ...). See docs/reference/host.md.
 constexpr auto kOptionalCalls = std::to_array<OptionalCall>({
     {SYS_capget, "capget"},
     {SYS_fadvise64, "fadvise64"},

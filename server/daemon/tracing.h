@@ -1,7 +1,7 @@
 #pragma once
 
 // The tracer and its exporter, if the flags ask for them, set up by the variables OTEL_* that take
-// effect in etcd (docs/tracing.md). It must outlive the member and its calls.
+// effect in etcd (docs/reference/monitoring.md). It must outlive the member and its calls.
 //
 // Confined to the loop.
 

@@ -1,7 +1,7 @@
 #pragma once
 
 // The handles of everything a member counts, under etcd's metric names so that existing dashboards
-// and alerts work. Names, labels and buckets are etcd's; docs/compatibility.md says which of its
+// and alerts work. Names, labels and buckets are etcd's; compatibility.md says which of its
 // metrics are missing and why.
 //
 //   base::Metrics metrics;

@@ -513,7 +513,7 @@ TEST(Flags, EveryGateOfEtcdIsKnown) {
 
 // The page tells users what the table says.
 TEST(Flags, TheCompatibilityPageListsWhatHasNoEffect) {
-  std::ifstream in("docs/compatibility.md");
+  std::ifstream in("docs/reference/compatibility.md");
   std::set<std::string> listed;
   bool in_section = false;
   for (std::string line; std::getline(in, line);) {

@@ -4,7 +4,7 @@
 
 Both get the same requests in the same order, over HTTP/1.1 byte by byte as http_requests.py makes
 them, or with --http2 by way of curl. What may differ is masked in http_answers.py, and named in
-docs/compatibility.md."""
+docs/reference/compatibility.md."""
 
 import argparse
 import random

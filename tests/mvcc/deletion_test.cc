@@ -34,7 +34,7 @@ TEST_F(DeletionTest, OfManyKeysByName) {
   EXPECT_FALSE(has_deletion(101));
 }
 
-// etcd loses this record (docs/compatibility.md).
+// etcd loses this record (docs/reference/compatibility.md).
 TEST_F(DeletionTest, AKeyThatIsPutAgainInTheSameRevisionSurvivesACompactionThere) {
   Put("k", "1");
   const int64_t revision = InTxn([](WriteTxn& txn) {

@@ -208,7 +208,7 @@ bool Versions::OthersSupport(mvcc::FeatureLevel level) const {
 // Only releases from 1.0 on give a cluster a bootstrap id: in the founder's log entry, or once all
 // members have answered as such a release (ADR 0024). Its first revision stays set until an older
 // program is seen. An upgraded cluster has no first revision, so it does not record a rollback of
-// a member to 0.2. For that rollback, no member may run with `auto` (docs/early-releases.md).
+// a member to 0.2. For that rollback, no member may run with `auto` (early-releases.md).
 bool Versions::RecordsRuleOutFirstRelease() const {
   if (parts_.network->peers == nullptr) return false;
   const membership::BootstrapId id = parts_.network->peers->IdentityFor(0).bootstrap;

@@ -140,7 +140,7 @@ func (c *court) askEtcdd(t testCase) verdict {
 	return verdict{word == "taken", unhex(digits)}
 }
 
-// Why etcdd refuses what Go takes, if docs/compatibility.md lists it; else "".
+// Why etcdd refuses what Go takes, if docs/reference/compatibility.md lists it; else "".
 func (c *court) listedDifference(t testCase) string {
 	c.write("shown.pem", pemOf("CERTIFICATE", t.shown.Certificate...))
 	fmt.Fprintln(c.commands, "decode")

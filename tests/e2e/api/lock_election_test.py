@@ -16,7 +16,7 @@ _PATIENCE = member.PATIENCE_SECONDS
 _KNOWN = {
     # 3.4 grants the lock; 3.7 does not.
     "waiter whose lease was revoked": ("OK", "UNKNOWN mutex: session is expired"),
-    # Every etcd tells it that it leads, although its key is gone (docs/compatibility.md).
+    # Every etcd tells it that it leads, although its key is gone (docs/reference/compatibility.md).
     "candidate whose lease was revoked": ("OK", "UNKNOWN election: not leader"),
 }
 

@@ -1,4 +1,4 @@
-"""A member serves when optional system calls fail or are forbidden (docs/host.md)."""
+"""A member serves when optional system calls fail or are forbidden (docs/reference/host.md)."""
 
 import contextlib
 import fcntl

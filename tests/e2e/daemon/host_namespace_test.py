@@ -1,4 +1,4 @@
-"""Members and proxies on hosts with unusual networks and mounts (docs/host.md)."""
+"""Members and proxies on hosts with unusual networks and mounts (docs/reference/host.md)."""
 
 import pathlib
 import socket

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of docs/early-releases.md bring back the files that a volume hides."""
+"""The commands of docs/reference/early-releases.md bring back the files that a volume hides."""
 
 from manual import reader
 
@@ -8,7 +8,7 @@ WAL = f"{DATA}/member/wal"
 
 
 class EarlyReleasesPageTest(reader.PageTest):
-    page = "docs/early-releases.md"
+    page = "docs/reference/early-releases.md"
 
     def test_a_volume_that_was_left_behind(self):
         m = self.machine("m1")

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""The commands of docs/proxies.md do what it says."""
+"""The commands of docs/reference/proxies.md do what it says."""
 
 from manual import reader
 
 
 class ProxiesPageTest(reader.PageTest):
-    page = "docs/proxies.md"
+    page = "docs/reference/proxies.md"
 
     def test_both_before_a_cluster(self):
         self.start_services(self.three())

@@ -163,7 +163,7 @@ class MixedRequestsTest(MixedCase):
                 self.tokens.pop(request.who, None)
                 return
             if "revoke the permission, then grant it" in answer.text:
-                return  # only etcdd refuses it (docs/compatibility.md)
+                return  # only etcdd refuses it (docs/reference/compatibility.md)
         if request.name != "MoveLeader" and not any(word in answer.text for word in _LOCAL):
             self.ask_all(request, able, leases)
 

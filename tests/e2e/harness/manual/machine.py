@@ -104,8 +104,8 @@ class Machine:
     def _lay_out_files(self):
         for folder in "home", "usr/local/bin", "var/lib", "run", "etc/default":
             (self._folder / folder).mkdir(parents=True)
-        own = {"passwd": "root:x:0:0::/:/bin/sh\netcdd:x:2379:2379::/:/bin/false\n",
-               "group": "root:x:0:\netcdd:x:2379:\n",
+        own = {"passwd": "root:x:0:0::/:/bin/sh\netcdd:x:379:379::/:/bin/false\n",
+               "group": "root:x:0:\netcdd:x:379:\n",
                "hosts": "127.0.0.1 localhost\n" + "".join(
                    f"{ip} {name}\n" for name, ip in _ADDRESSES.items())}
         for name, text in own.items():

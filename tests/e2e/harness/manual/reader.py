@@ -116,6 +116,28 @@ class PageTest(unittest.TestCase):
             m.do(f"systemctl start {unit}")
         m.insist(f"etcdctl --endpoints {m.ip}:2379 put greeting hello")
 
+    def mount_share(self):
+        """/mnt becomes a share of all machines that are made afterwards."""
+        subprocess.run(["mount", "-n", "-t", "tmpfs", "share", "/mnt"], check=True)
+        self.addCleanup(subprocess.run, ["umount", "-n", "/mnt"], check=True)
+
+    def init_cluster(self, options="--backup-url file:///mnt/backups/etcd", count=3):
+        """The set-up that the guide assumes, with the key `greeting`. Returns the workstation,
+        whose shell has the administrator's variables, and then the members' machines."""
+        self.mount_share()
+        desk = self.machine("desk")
+        machines = [self.machine(f"m{number + 1}") for number in range(count)]
+        desk.write("etcdd_1.deb", "")
+        desk.do(f"etcddutl init {' '.join(f'{m.name}={m.ip}' for m in machines)} {options}")
+        desk.do("install -d -m 700 -o etcdd -g etcdd /mnt/backups/etcd")
+        for m in machines:
+            desk.do(f"scp -r cluster/{m.name} etcdd_1.deb {m.name}: && "
+                    f"ssh {m.name} sh {m.name}/install.sh etcdd_1.deb")
+        desk.do(". cluster/admin/etcdctl.env")
+        desk.insist("etcdctl endpoint health")
+        desk.insist("etcdctl put greeting hello")
+        return desk, *machines
+
     def below(self, heading):
         """The commands and files between this heading and the next."""
         found = [command for command in self.commands if command.heading == heading]

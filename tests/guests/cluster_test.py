@@ -2,7 +2,7 @@
 
 import guest_case
 
-_PAGE = "docs/tls-cluster.md"
+_SECURITY = "docs/security.md"
 
 
 class ClusterTest(guest_case.GuestTest):
@@ -15,7 +15,7 @@ class ClusterTest(guest_case.GuestTest):
         self.follow("README.md", "Three machines", desk)
         desk.insist("etcdctl put greeting hello")
 
-        self.follow(_PAGE, "Replace a member", desk)
+        self.follow("docs/membership.md", "Replace a member", desk)
         self.assertEqual(desk.do("ETCDCTL_ENDPOINTS=10.0.0.3:2379 etcdctl get --consistency=s"
                                  " greeting"), "greeting\nhello")
 
@@ -24,13 +24,13 @@ class ClusterTest(guest_case.GuestTest):
         machines[1].do("curl -sf 127.0.0.1:2381/readyz/serializable_read")
 
         processes = [m.do("pgrep -x etcdd") for m in machines]
-        self.follow(_PAGE, "Add a client", desk)
+        self.follow(_SECURITY, "Add a client", desk)
         desk.do("cp -r cluster/app given")
-        self.follow(_PAGE, "Renew the certificates", desk)
+        self.follow(_SECURITY, "Renewal", desk)
         as_app = "curl -sf --noproxy '*' --cacert ca.crt --cert client.crt --key client.key"
         asks = [f"(cd given && {as_app} https://{m.ip}:2379/version)" for m in machines]
         desk.insist(" && ".join(asks))
-        self.follow(_PAGE, "Revoke a client", desk)
+        self.follow(_SECURITY, "Revoke a client", desk)
         desk.do(" && ".join(f"! {ask}" for ask in asks))
         self.assertEqual([m.do("pgrep -x etcdd") for m in machines], processes)
 
@@ -56,7 +56,7 @@ class ClusterTest(guest_case.GuestTest):
         for m in machines:
             m.power_on()
         writer.check(desk)
-        self.follow(_PAGE, "3. Use it", desk)
+        self.follow("docs/tls-cluster.md", "3. Use it", desk)
 
 
 if __name__ == "__main__":

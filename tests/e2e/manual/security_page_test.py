@@ -1,26 +1,58 @@
 #!/usr/bin/env python3
-"""The commands of docs/security.md do what it says."""
+"""The commands of docs/security.md, and the settings in its reference pages, do what they say."""
 
-from manual import reader
+import dataclasses
+import re
+
+from manual import page, reader
 
 
 class SecurityPageTest(reader.PageTest):
     page = "docs/security.md"
 
-    def cluster_from_init(self):
-        """The workstation, with the administrator's variables, and the members' machines."""
-        desk, machines = self.machine("desk"), self.three()
-        desk.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 && touch etcdd.deb")
-        for m in machines:
-            desk.do(f"scp -r cluster/{m.name} etcdd.deb {m.name}:")
-            m.do(f"sh {m.name}/install.sh etcdd.deb")
-        desk.do("etcddutl init client app && . cluster/admin/etcdctl.env")
-        desk.insist("etcdctl put greeting hello")
-        desk.insist("etcdctl endpoint health")
+    def cluster_with_a_client(self):
+        desk, *machines = self.init_cluster()
+        self.follow(self.below("Add a client"), desk)
         return desk, machines
 
+    def test_renew_and_revoke(self):
+        desk, machines = self.cluster_with_a_client()
+        before = [m.servers() for m in machines]
+        self.follow(self.below("Renewal"), desk)
+        desk.insist("openssl s_client -connect 10.0.0.1:2379 </dev/null 2>/dev/null"
+                    " | openssl x509 | cmp - cluster/m1/server.crt")
+        desk.insist("(. cluster/app/etcdctl.env && etcdctl get greeting)")
+        self.follow(self.below("Revoke a client"), desk)
+        self.follow(self.below("Add a client"), desk)
+        desk.insist("(. cluster/app/etcdctl.env && etcdctl get greeting)")
+        self.assertEqual([m.servers() for m in machines], before)
+
+    def test_users_and_the_audit_log(self):
+        desk, machines = self.cluster_with_a_client()
+        directory, settings = self.below("Keep an audit log")
+        desk.write("more.env", self.content(settings))
+        for m in machines:
+            m.do("mount -n -t tmpfs log /var/log")
+        self.follow(directory, desk)
+        for m in machines:
+            desk.do(f"cat more.env >>cluster/{m.name}/etcdd.env && "
+                    f"scp -r cluster/{m.name} {m.name}: && ssh {m.name} sh {m.name}/install.sh")
+        desk.insist("etcdctl endpoint health")
+        for heading in "Users, roles and permissions", "Log in with a password":
+            for command in self.below(heading):
+                self.follow(command, desk)
+                desk.insist("etcdctl endpoint health")  # every member has applied the change
+        self.follow(self.below("Rotate a password"), desk)
+        desk.do("etcdctl del --prefix /app/")
+        for m in machines:
+            m.insist("""grep -F '"keys":["/app/"],"range_ends":["/app0"]' /var/log/etcdd/*""")
+        verify, = self.below("Verify the log")
+        self.follow([*self.below("Find a change"), verify], desk)
+        last_hash = re.search(r"Last hash: (\w+)", desk.do(verify.text))[1]
+        desk.do(f"{verify.text} --hash {last_hash}")
+
     def test_rotate_the_peer_secret(self):
-        desk, machines = self.cluster_from_init()
+        desk, *machines = self.init_cluster()
         old = desk.do("cat cluster/m1/peer.secret")
         self.follow(self.below("Rotate the peer secret"), desk)
         for m in machines:
@@ -29,29 +61,44 @@ class SecurityPageTest(reader.PageTest):
             self.assertEqual(installed, desk.do(f"cat cluster/{m.name}/peer.secret"))
             self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
 
-    def test_move_to_a_peer_secret(self):
-        machines = self.three()
-        self.start_services(machines)
-        generate, copy, _, install = self.below("TLS between members")
-        self.follow([generate, copy], machines[0])
-        self.follow([install, *self.below("Move a running cluster to a peer secret")], *machines)
+    def restart_with(self, settings, machines):
+        """Each machine takes its own address, except in the list of members."""
         for m in machines:
-            self.assert_value(m, "greeting", "hello")
+            own = re.sub(r"(?<!m1=https:)//10\.0\.0\.1", f"//{m.ip}", self.content(settings))
+            m.write("more.env", own)
+            m.do("cat more.env >>/etc/default/etcdd && systemctl restart etcdd")
+
+    def test_move_to_a_peer_secret(self):
+        desk, machines = self.machine("desk"), self.three()
+        self.start_services(machines)
+        desk.do("export ETCDCTL_ENDPOINTS=10.0.0.1:2379")
+        *install, both, update, only_tls = self.below("Move a running cluster to a peer secret")
+        self.follow(install, desk)
+        self.restart_with(both, machines)
+        for m in machines:
+            desk.insist("etcdctl endpoint health --cluster")
+            member_id = re.search(rf"(\w+), started, {m.name},", desk.do("etcdctl member list"))[1]
+            text = update.text.replace("ID", member_id).replace("10.0.0.1", m.ip)
+            self.follow(dataclasses.replace(update, text=text), desk)
+        update.used = True
+        self.restart_with(only_tls, machines)
+        for m in machines:
+            self.assert_value(desk, "greeting", "hello", f"{m.ip}:2379")
             for scheme in "http", "https":
                 self.assertNotEqual(m.run(f"curl -skf {scheme}://{m.ip}:2380/version")[0], 0)
 
-    def test_renewal(self):
+    def test_renewal_with_another_ca(self):
         m = self.machine("m1")
         reader.give_certificates(m, "/etc/etcdd")
         m.serve("etcdd --cert-file /etc/etcdd/server.crt --key-file /etc/etcdd/server.key "
                 "--listen-client-urls https://10.0.0.1:2379 "
                 "--advertise-client-urls https://10.0.0.1:2379")
         reader.give_certificates(m, ".")
-        self.follow(self.below("Renewal"), m)
+        m.do("install -m 640 -g etcdd server.crt server.key /etc/etcdd/")
         m.insist("curl -sf --cacert ca.crt https://10.0.0.1:2379/version")
 
     def test_rotate_the_ca(self):
-        desk, _ = self.cluster_from_init()
+        desk, _ = self.cluster_with_a_client()
         desk.do("cp -r cluster/app old")
         ask = ("curl -sf --cacert cluster/admin/ca.crt --cert {0}/client.crt --key {0}/client.key "
                "https://10.0.0.1:2379/version")
@@ -64,33 +111,36 @@ class SecurityPageTest(reader.PageTest):
         desk.do("cat old/ca.crt >>cluster/m1/ca.crt && scp -r cluster/m1 m1:")
         self.assertIn("an earlier CA", desk.run("ssh m1 sh m1/install.sh")[1])
 
-    def test_the_root_password_from_a_file(self):
+    def test_a_root_password_with_a_stray_space(self):
         m = self.machine("m1")
-        self.follow(self.below("Set the root password at startup"), m)
-        self.follow(self.below("If the member warns `the secret includes`"), m)
+        m.write("FILE", "stray \r\n", 0o600)
+        log = m.serve("ETCD_ROOT_PASSWORD_FILE=FILE etcdd")
+        self.assertIn("the secret includes", log.read_text("utf-8"))
+        login = re.search('`(--user "root:.*?)`', page.read("docs/reference/settings.md"))[1]
+        self.assertIn("Status: true", m.do(f"etcdctl {login} auth status"))
+        m.do(f"etcdctl {login} user passwd root")
         m.do("etcdctl --user root:secret user list")
 
-    def test_tls(self):
-        m, _, _ = self.three()
+    def test_a_configuration_file_closes_both_ports(self):
+        m = self.machine("m1")
         reader.give_certificates(m, ".")
-        open_server, put, *closed = self.below("TLS for clients")
-        self.follow([open_server, put], m)
-        m.end()
-        self.follow(closed, m)
-        self.assertNotEqual(m.run(put.text + " --command-timeout 1s")[0], 0)
-        m.end()
-        m.do("rm -r default.etcd")
-        self.follow(self.below("TLS between members"), m)
-        self.assertNotEqual(m.run("curl -skf https://10.0.0.1:2380/version")[0], 0)
-        m.end()
-        self.follow(self.below("Use your own peer certificates"), m)
-        ask = "curl -sf --cacert ca.crt https://10.0.0.1:2380/version"
-        self.assertNotEqual(m.run(ask)[0], 0)
-        m.do(ask + " --cert peer.crt --key peer.key")
+        tls = ("{cert-file: peer.crt, key-file: peer.key, trusted-ca-file: ca.crt, "
+               "client-cert-auth: true}")
+        settings = {key: url.replace("http:", "https:") for key, url in reader.flags(m).items()
+                    if key.endswith("-urls")}
+        settings |= {"client-transport-security": tls, "peer-transport-security": tls,
+                     "quota_backend_bytes": 1000000000}
+        m.write("etcdd.yaml", "".join(f"{key}: {value}\n" for key, value in settings.items()))
+        log = m.serve("etcdd --config-file etcdd.yaml")
+        self.assertRegex(log.read_text("utf-8"), "has no effect. Did you mean ..quota-backend")
+        for port in 2379, 2380:
+            ask = f"curl -sf --cacert ca.crt https://10.0.0.1:{port}/version"
+            self.assertNotEqual(m.run(ask)[0], 0)
+            m.do(ask + " --cert peer.crt --key peer.key")
 
     def test_key_exchange(self):
         m = self.machine("m1")
-        file, = self.below("Key exchange")
+        file, = page.parse(page.read("docs/reference/tls.md"))
         m.write("/etc/classical.cnf", self.content(file))
         m.serve("OPENSSL_CONF=/etc/classical.cnf etcdd --auto-tls --listen-client-urls "
                 "https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379")
@@ -98,17 +148,6 @@ class SecurityPageTest(reader.PageTest):
         ask = "curl -skf https://127.0.0.1:2379/version --curves "
         m.do(ask + "X25519")
         self.assertNotEqual(m.run(ask + "X448")[0], 0)
-
-    def test_users_and_signed_tokens(self):
-        m = self.machine("m1")
-        m.serve("etcdd")
-        self.follow(self.below("Users, roles and permissions"), m)
-        self.follow(self.below("Log in with a certificate") + self.below("Rotate a password"), m)
-        m.end()
-        self.follow(self.below("Keep logins across restarts"), m)
-        login = m.do("""curl -s 127.0.0.1:2379/v3/auth/authenticate \\
-                     -d '{"name": "alice2", "password": "secret"}'""")
-        self.assertIn('"token":"eyJ', login)
 
 
 if __name__ == "__main__":

@@ -2,8 +2,6 @@
 """The commands of docs/tls-cluster.md, and those that `etcddutl init` prints, lead from nothing to
 a cluster that keeps strangers out."""
 
-import subprocess
-
 from manual import page, reader
 
 _CURL = "curl -sf --cacert cluster/admin/ca.crt "
@@ -19,9 +17,7 @@ class TlsClusterPageTest(reader.PageTest):
 
     def setUp(self):
         super().setUp()
-        # The share: all machines inherit this mount.
-        subprocess.run(["mount", "-n", "-t", "tmpfs", "share", "/mnt"], check=True)
-        self.addCleanup(subprocess.run, ["umount", "-n", "/mnt"], check=True)
+        self.mount_share()
         self.desk = self.machine("desk")
         self.desk.write("etcdd_1.deb", "")
 
@@ -45,8 +41,8 @@ class TlsClusterPageTest(reader.PageTest):
         self.assertIn(cause, output)
 
     def test_the_page(self):
-        desk, machines = self.desk, self.fresh_machines(4)
-        for heading in "1. Write the settings", "2. Start the members", "3. Use it", "Add a client":
+        desk, machines = self.desk, self.fresh_machines(3)
+        for heading in "1. Write the settings", "2. Start the members", "3. Use it":
             self.follow(self.below(heading), desk)
 
         client = _CURL + "https://10.0.0.1:2379/version"
@@ -59,24 +55,12 @@ class TlsClusterPageTest(reader.PageTest):
         machines[0].do("etcddutl backup list --env-file /etc/default/etcdd")
         modes = machines[0].do("stat -c '%a %U %G' /etc/etcdd/* /etc/default/etcdd")
         self.assertEqual(set(modes.splitlines()), {"640 root etcdd"})
-        desk.insist("(. cluster/app/etcdctl.env && etcdctl get greeting)")
 
-        self.follow(self.below("Replace a member"), desk)
-        self.assert_value(desk, "greeting", "hello", "https://10.0.0.3:2379")
-
-        self.follow(self.below("Add a member"), desk)
-        self.assert_value(desk, "greeting", "hello", "https://10.0.0.4:2379")
-        before = machines[0].servers()
+        desk.do("sed -i '$a ETCD_QUOTA_BACKEND_BYTES=8589934592' cluster/*/etcdd.env")
         self.follow(self.below("Change the settings"), desk)
-        self.assertNotEqual(machines[0].servers(), before)
-
-        before = machines[0].servers()
-        self.follow(self.below("Renew the certificates"), desk)
-        desk.insist("openssl s_client -connect 10.0.0.1:2379 </dev/null 2>/dev/null"
-                    " | openssl x509 | cmp - cluster/m1/server.crt")
-        self.assertEqual(machines[0].servers(), before)
-
-        self.follow(self.below("Remove a member"), desk)
+        for m in machines:
+            self.assertRegex(m.do("journalctl -u etcdd -n 1000"),
+                             'starting an etcd server.*"quota-backend-bytes":8589934592')
         self.assert_value(desk, "greeting", "hello")
 
     def cluster_of(self, count):
@@ -92,7 +76,7 @@ class TlsClusterPageTest(reader.PageTest):
         desk.do("faketime -f +1h etcddutl init renew && " + _install("m1"))
         self.assertIn("older copy", desk.do(_install("m1").replace("cluster", "old")))
         before = [m.servers() for m in machines]
-        self.follow(self.below("Revoke a client"), desk)
+        self.run_printed_steps("etcddutl init revoke app")
         desk.do("rm -r cluster")
         self.follow(self.below("Rebuild a lost directory"), desk)
         self.assertEqual([m.servers() for m in machines], before)

@@ -65,8 +65,11 @@ class ManualTest(unittest.TestCase):
         sources = "".join(path.read_text() for pattern in ("*.cc", "*.inc")
                           for path in (page.ROOT / "server").rglob(pattern))
         sources = re.sub(r'"\s+"', "", sources)
-        rows = re.findall(r"^\| (`.*?) \|", page.read("docs/membership.md"), re.MULTILINE)
-        self.assertGreater(len(rows), 15)
+        pages = "docs/membership.md", "docs/sites.md", "docs/reference/membership-rules.md"
+        tables = re.findall(r"^\| (?:message|the reason has|the command .* says) (?:\|.*\n)+",
+                            "".join(map(page.read, pages)), re.MULTILINE)
+        rows = re.findall(r"^\| (`.*?) \|", "".join(tables), re.MULTILINE)
+        self.assertGreater(len(rows), 25)
         for message in re.findall("`(.*?)`", "".join(rows)):
             self.assertTrue(message in sources, message)
 

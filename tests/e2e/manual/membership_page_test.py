@@ -1,72 +1,94 @@
 #!/usr/bin/env python3
-"""The commands of docs/membership.md do what it says, in its order, on the cluster of `make
-cluster`."""
+"""The commands of docs/membership.md replace, add and remove members, and regain a quorum."""
 
+import dataclasses
 import signal
 
 from manual import machine, reader
 
-THREE = {"etcdd1": "false", "etcdd2": "false", "etcdd3": "false"}
-FOUR = {**THREE, "etcdd4": "false"}
+
+def await_voters(desk, *names):
+    """Waits until these are all the members, and none is a learner. Returns {name: ID}."""
+    rows = []
+
+    def are_listed():
+        lines = desk.run("etcdctl member list")[1].splitlines()
+        rows[:] = [row for line in lines if len(row := line.split(", ")) == 6]
+        return sorted((row[2], row[5]) for row in rows) == [(name, "false") for name in names]
+    machine.until(names, are_listed)
+    return {row[2]: row[0] for row in rows}
+
+
+def with_word(command, printed, own):
+    """The command with the reader's own word in place of the page's."""
+    command.used = True
+    return dataclasses.replace(command, text=command.text.replace(printed, own))
 
 
 class MembershipPageTest(reader.PageTest):
     page = "docs/membership.md"
 
-    def await_members(self, m, wanted):
-        """{name: whether it is a learner}"""
-        def listed():
-            rows = [line.split(", ") for line in m.run("etcdctl member list")[1].splitlines()]
-            return {row[2]: row[5] for row in rows if len(row) == 6}
-        machine.until(wanted, lambda: listed() == wanted)
+    def repeat(self, command, desk):
+        """Types the command until it prints what the page shows."""
+        machine.until(command.text, lambda: not command.fault(*desk.run(command.text), True))
+        command.used = True
 
-    def test_the_page(self):
-        m = self.clone()
-        m.serve("make cluster")
-        m.insist("etcdctl put k v")
-        self.follow(self.below("Before you start") + self.below("Add a member"), m)
-        self.await_members(m, FOUR)
-        remove, delete = self.below("Remove a member")
-        self.follow(remove, m)
-        machine.until("the end of the removed member", lambda: not m.servers("etcdd4"))
-        self.follow(delete, m)
-        self.await_members(m, THREE)
-        self.follow(self.below("Add a learner and promote it"), m)
-        self.await_members(m, FOUR)
-        self.follow(self.below("Move the leader"), m)
-        update, start = self.below("Change a peer URL")
-        self.follow(update, m)
-        m.end("etcdd4")
-        self.follow(start, m)
-        self.assertIn(":52380,", m.do("etcdctl member list"))
+    def test_replace_add_and_remove(self):
+        desk, *_ = self.init_cluster()
+        before = await_voters(desk, "m1", "m2", "m3")
+        self.follow(self.below("Replace a member"), desk)
+        self.assertNotEqual(await_voters(desk, "m1", "m2", "m3")["m3"], before["m3"])
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.3:2379")
 
-        m.end("--name etcdd3", signal.SIGKILL)
-        self.assert_value(m, "k", "v")
-        self.follow(self.below("Replace a member that is dead or has lost its data"), m)
-        self.await_members(m, FOUR)
-        self.assert_value(m, "k", "v", "127.0.0.1:32379")
+        m4 = self.machine("m4")
+        self.follow(self.below("Add a member"), desk)
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.4:2379")
+        desk.do(". cluster/admin/etcdctl.env")
+        m4_id = await_voters(desk, "m1", "m2", "m3", "m4")["m4"]
+        move, = self.below("Move the leader")
+        self.repeat(with_word(move, "ID", m4_id), desk)
 
-        for number in 2, 3, 4:
-            m.end(f"client-urls http://127.0.0.1:{number}2379", signal.SIGKILL)
-        look, *recover = self.below("When the majority is lost")
-        self.follow(look, m, may_fail=True)
-        m.end()
-        self.follow(recover, m)
-        self.await_members(m, {"etcdd1": "false"})
-        self.assert_value(m, "k", "v")
+        *prepare, remove, disable, admit = self.below("Remove a member")
+        self.follow([*prepare, with_word(remove, "ID", m4_id)], desk)
+        await_voters(desk, "m1", "m2", "m3")
+        why, = self.below("When a member waits")
+        self.repeat(why, desk)
+        self.follow(disable, desk)
 
-    def test_under_systemd(self):
-        m1, m2, m3 = machines = self.three()
+        m4.do("rm -r /var/lib/etcdd /etc/etcdd /etc/default/etcdd")
+        self.follow([admit, *self.below("Add a member")], desk)
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.4:2379")
+
+    def test_the_majority_is_lost(self):
+        desk, _, *lost = self.init_cluster()
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.1:2379")
+        for m in lost:
+            m.end(by=signal.SIGKILL)
+        self.follow(self.below("When the majority is lost"), desk)
+        await_voters(desk, "m1")
+        replace, _ = self.below("Replace a member")
+        for m in lost:
+            self.follow(with_word(replace, "m3", m.name), desk)
+        await_voters(desk, "m1", "m2", "m3")
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.3:2379")
+
+    def test_members_without_auto(self):
+        *_, m3 = machines = self.three()
         self.start_services(machines)
         m3.do("export ETCDCTL_ENDPOINTS=m1:2379,m2:2379")
-        _, _, define_member_id, _ = self.below("Before you start")
-        self.follow([define_member_id, *self.below("Replace a member that runs under systemd")], m3)
+        old_id = await_voters(m3, "m1", "m2", "m3")["m3"]
+        m3.do("systemctl stop etcdd && etcddutl set-aside --env-file /etc/default/etcdd")
+        m3.insist(f"etcdctl member remove {old_id}")
+        m3.insist("etcdctl member add m3 --learner --peer-urls=http://10.0.0.3:2380 >added")
+        # Unlike systemd, its stand-in would keep the quotes.
+        m3.do("grep ^ETCD_ added | tr -d '\"' >>/etc/default/etcdd && systemctl start etcdd")
+        m3.insist(f"etcdctl member promote {m3.do('cat added').split()[1]}")
         self.assert_value(m3, "greeting", "hello", "m3:2379")
 
-        for m in m2, m3:
-            m.end(by=signal.SIGKILL)
-        self.follow(self.below("Force a cluster under systemd"), m1)
-        self.assert_value(m1, "greeting", "hello", "m1:2379")
+        for m in machines:
+            m.do("printf 'ETCD_INITIAL_CLUSTER_%s\\n' STATE=auto TOKEN=shop >>/etc/default/etcdd")
+            m.do("systemctl restart etcdd")
+        self.follow(self.below("Enable `auto`"), m3, may_fail=True)
 
 
 if __name__ == "__main__":

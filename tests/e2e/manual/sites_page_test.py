@@ -1,61 +1,58 @@
 #!/usr/bin/env python3
 """The commands of docs/sites.md: priorities, a standby, a failover and the failback."""
 
-import secrets
 import signal
 
-from manual import machine, reader
+from manual import machine, page, reader
+
+
+def linked(path, heading, example="m4"):
+    """The commands of a section that the page links to, with m4 in place of its example."""
+    text = page.read(path).replace(example, "m4")
+    commands = [command for command in page.parse(text) if command.heading == heading]
+    assert commands, f"{path} has no commands below '{heading}'"
+    return commands
 
 
 class SitesPageTest(reader.PageTest):
     page = "docs/sites.md"
 
-    def set_up_cluster(self, heading, machines):
-        """Follows a section that begins with `etcddutl init`. Returns the workstation."""
-        desk = self.machine("desk")
-        desk.write("etcdd_1.deb", "")
-        init, *looks = self.below(heading)
-        self.follow(init, desk)
-        for m in machines:
-            desk.do(f"scp -r cluster/{m.name} etcdd_1.deb {m.name}:")
-            m.do(f"sh {m.name}/install.sh etcdd_1.deb")
-        for look in looks:
-            machine.until(look.text, lambda look=look: not look.fault(*desk.run(look.text)))
-            look.used = True
-        return desk
+    def install_folders(self, desk):
+        self.follow(linked("docs/tls-cluster.md", "Change the settings"), desk)
+
+    def await_standby(self, desk):
+        desk.insist("etcdctl member list | grep ', started, m4, .*, true$'")
+        desk.insist("ssh m4 curl -sf 127.0.0.1:2381/readyz")
 
     def test_priorities(self):
-        self.set_up_cluster("Voters in three sites", self.three())
+        desk, m1, *_ = self.init_cluster()
+        self.follow(self.below("Voters in three sites"), desk)
+        self.install_folders(desk)
+        m1.insist("curl -s 127.0.0.1:2381/metrics | grep -x 'etcd_server_is_leader 1'")
 
     def test_fail_over_and_back(self):
-        voters, m4 = self.three(), self.machine("m4")
-        desk = self.set_up_cluster("A standby", [*voters, m4])
-        desk.insist("etcdctl put k v")
-        self.assert_value(desk, "k", "v", "https://10.0.0.4:2379")
-        for m in voters:
-            m.end(by=signal.SIGKILL)
-        self.follow(self.below("Choose among several survivors") + self.below("Fail over"), desk)
-        m4.do('test -z "$(find /var/lib/etcdd ! -user etcdd)"')
-        self.follow(self.below("Fail back"), desk)
-        self.assert_value(desk, "k", "v")
-        self.assert_value(desk, "site", "b")
+        desk, *voters = self.init_cluster()
+        m4 = self.machine("m4")
+        add, lag = self.below("A standby")
+        _, install, _ = linked("docs/membership.md", "Add a member")
+        self.follow([add, install], desk)
+        self.await_standby(desk)
+        self.install_folders(desk)
+        machine.until(lag.text, lambda: not lag.fault(*desk.run(lag.text)))
+        lag.used = True
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.4:2379")
 
-    def test_with_flags(self):
-        voters, m4 = self.three(), self.machine("m4")
-        *settings, voter, standby, fail_over = self.below("With flags, or in a container")
-        secret = secrets.token_hex(32)
-        for m in *voters, m4:
-            m.write("peer.secret", secret, 0o600)
-            self.follow(settings, m)
-        m4.launch(standby.text)
-        self.follow(voter, *voters)
-        m4.await_servers()
-        m4.insist("etcdctl --endpoints 10.0.0.4:2379 put k v")
         for m in voters:
             m.end(by=signal.SIGKILL)
-        m4.end()
-        self.follow([fail_over, standby], m4)
-        self.assert_value(m4, "k", "v", "10.0.0.4:2379")
+        self.follow(linked("docs/membership.md", "When the majority is lost", "m1"), desk)
+        self.follow(self.below("Fail over"), desk)
+        m4.do('test -z "$(find /var/lib/etcdd ! -user etcdd)"')
+
+        replace, _ = linked("docs/membership.md", "Replace a member", "m3")
+        self.follow([*self.below("Fail back"), replace], desk)
+        self.await_standby(desk)
+        self.assert_value(desk, "greeting", "hello")
+        self.assert_value(desk, "site", "b")
 
 
 if __name__ == "__main__":

@@ -65,7 +65,7 @@ endef
 
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
 .PHONY: lint test-unit test-long test-ecosystem deps deps-test build server release image
-.PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz
+.PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz reference
 .PHONY: compile-commands compile-alone sanitize-build deps-go test-outside-ci test-in-arm64
 .PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64 test-guests
 .PHONY: new-release release-files release-files-in-container github-draft lint-workflows
@@ -92,6 +92,7 @@ help:
 	@echo 'make sanitize  the fast tests under ASan and UBSan, real members under TSan'
 	@echo 'make fuzz      each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
 	@echo 'make format    format the newer C++ files'
+	@echo 'make reference rewrite the tables of conditions, flags and metrics in docs/reference'
 	@echo 'make release-files  all files that a release publishes, in build/publish; needs Docker'
 	@echo 'make new-release NEW_VERSION=X.Y.Z  hours: test, build and tag a release; never pushes'
 
@@ -352,6 +353,9 @@ fuzz: deps-test
 format:
 	$(if $(ON_DEBIAN),@packaging/install_packages.sh clang-format git python3)
 	python3 -B tests/tidy/lint.py --format
+
+reference:
+	python3 -B packaging/manual/reference.py
 
 clean:
 	rm -rf build

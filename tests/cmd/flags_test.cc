@@ -4,7 +4,6 @@
 
 #include <fstream>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -509,27 +508,6 @@ TEST(Flags, EveryGateOfEtcdIsKnown) {
     EXPECT_TRUE(ParseFeatureGates(row["flag"] + "=" + row["default"]).ok()) << row["flag"];
   }
   EXPECT_EQ(gates, 11);
-}
-
-// The page tells users what the table says.
-TEST(Flags, TheCompatibilityPageListsWhatHasNoEffect) {
-  std::ifstream in("docs/reference/compatibility.md");
-  std::set<std::string> listed;
-  bool in_section = false;
-  for (std::string line; std::getline(in, line);) {
-    if (absl::StartsWith(line, "## ")) in_section = line == "## Flags without effect";
-    if (!in_section || !absl::StartsWith(line, "| `--")) continue;
-    const Words cells = absl::StrSplit(line, '|');
-    const Words words = absl::StrSplit(cells.at(1), absl::ByAnyChar(" ,`"), absl::SkipEmpty());
-    for (const std::string& word : words) {
-      if (absl::StartsWith(word, "--")) listed.insert(word.substr(2));
-    }
-  }
-  std::set<std::string> no_effect;
-  for (const FlagRow& row : AllFlags()) {
-    if (row.support == FlagSupport::kNoEffect) no_effect.insert(std::string(row.name));
-  }
-  EXPECT_EQ(listed, no_effect);
 }
 
 }  // namespace

@@ -231,6 +231,7 @@ etcdd_e2e_test(NAME tcp_gateway_test TIMEOUT 180)
 # manual/
 etcdd_e2e_test(NAME local_cluster_test TIMEOUT 180 LABELS long)
 etcdd_e2e_test(NAME manual_test TIMEOUT 60)
+etcdd_e2e_test(NAME reference_test TIMEOUT 180)
 etcdd_e2e_test(NAME backup_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME console_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME damage_page_test TIMEOUT 900 LABELS long)

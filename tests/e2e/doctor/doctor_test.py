@@ -18,7 +18,6 @@ from archive_case import backup_metric
 from doctor_case import DoctorCase, SideBySide, names, utl
 from http_pages import fetch
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
 ACTIVATE, NOSPACE = 1, 1
 AUTO = ("--initial-cluster-state", "auto")
 
@@ -347,14 +346,6 @@ class DoctorTest(DoctorCase):
             m.terminate()
             m.args = [*usual, flag]
             self.report_where(lambda report: names(report) == found, m.start(), *root)
-
-    def test_the_manual_lists_each_condition(self):
-        kinds = re.findall(r'\{"(\w+)",\s+k(\w+),',
-                           (ROOT / "server/health/condition_texts.cc").read_text())
-        listed = re.findall(r"^\| `(\w+)` \| (critical|warning|unknown) \|",
-                            (ROOT / "docs/troubleshooting.md").read_text(), re.MULTILINE)
-        self.assertGreater(len(kinds), 20)
-        self.assertEqual(listed, [(name, severity.lower()) for name, severity in kinds])
 
 
 def load_tests(loader, _tests, _pattern):

@@ -91,7 +91,9 @@ class ServiceTest(guest_case.GuestTest):
         m, nas = self.installed(), self.nas()
         self.mount_share(m)
         self.allow_as_1_1_0_needed(m, "/mnt/backups/etcd")
-        self.follow("docs/backup.md", "Keep an archive on a share", m)
+        m.do("install -d -m 700 -o etcdd -g etcdd /mnt/backups/etcd")
+        m.do("echo ETCD_BACKUP_URL=file:///mnt/backups/etcd >>/etc/default/etcdd")
+        m.do("systemctl restart etcdd")
         self.assert_backs_up(m)
         m.do("nsenter --mount --target $(pgrep -x etcdd) sh -c '! touch /etc/x && ! touch /usr/x'")
 

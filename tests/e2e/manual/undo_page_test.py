@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """The commands of docs/undo.md do what it says."""
 
+import copy
 import json
 import re
 
 import registry
 from manual import machine, reader
 
-URL = "file:///mnt/backups/etcd"
+SETTINGS = "--env-file cluster/m1/etcdd.env"
 
 
 class UndoPageTest(reader.PageTest):
@@ -15,51 +16,45 @@ class UndoPageTest(reader.PageTest):
 
     def setUp(self):
         super().setUp()
-        self.m = self.machine("m1")
-        self.m.do("mkdir backups && mount -n --bind backups /mnt")
-        self.m.serve(f"etcdd --backup-url {URL}")
-        self.await_archive(1)
+        self.desk, self.m1 = self.init_cluster(count=1)
+        self.await_archive(2)
 
-    def await_archive(self, revision, archive=URL):
+    def await_archive(self, revision):
         def has_it():
-            code, output = self.m.run(f"etcddutl backup list {archive} -w json")
+            code, output = self.desk.run(f"etcddutl backup list {SETTINGS} -w json")
             return code == 0 and any(span["to"]["revision"] >= revision
                                      for one in json.loads(output)["timelines"]
                                      for span in one["restorable"])
         machine.until(f"the archive has revision {revision}", has_it)
 
     def test_keys_under_a_prefix(self):
-        self.follow(self.below("Keys under a prefix"), self.m)
-        self.assert_value(self.m, "/app/password", "hush")
+        self.desk.do("etcdctl put /app/password hush && etcdctl del --prefix /app/")
+        self.follow(self.below("Keys under a prefix"), self.desk)
+        self.assert_value(self.desk, "/app/password", "hush")
 
-    def test_from_the_archive(self):
-        self.m.do("etcdctl put /app/password hush")
-        self.await_archive(2)
-        self.m.write("/etc/default/etcdd", f"ETCD_BACKUP_URL={URL}\n")
-        look, undo = self.below("Undo from the archive")
-        look.text = look.text.replace("-10m", self.m.do("date -u +%FT%T.%NZ").strip())
-        self.m.do("etcdctl del --prefix /app/ && etcdctl compact 3")
+    def test_a_time_that_is_compacted(self):
+        self.desk.do("etcdctl put /app/password hush")
         self.await_archive(3)
-        self.follow([look, undo], self.m)
-        self.assert_value(self.m, "/app/password", "hush")
+        _, look, undo = copy.deepcopy(self.below("Keys under a prefix"))
+        before = self.desk.do("date -u +%FT%T.%NZ").strip()
+        look.text = look.text.replace("--revision 3", f"--time {before}")
+        self.desk.do("etcdctl del --prefix /app/ && etcdctl compact 4")
+        self.await_archive(4)
+        self.follow([look, undo], self.desk)
+        self.assert_value(self.desk, "/app/password", "hush")
 
-    def test_the_examples_of_the_help_on_a_cluster_from_init(self):
-        self.m.end()
-        m, desk = self.machine("m2"), self.m
-        desk.do("install -d -o etcdd /mnt/own && "
-                "etcddutl init m1=10.0.0.2 --backup-url file:///mnt/own && scp -r cluster/m1 m2:")
-        m.do(f"mount -n --bind {desk.home}/backups /mnt && cp -r m1 /etc/etcdd")
-        m.serve("set -a; . m1/etcdd.env; etcdd")
-        desk.insist("etcddutl du --env-file cluster/admin/etcdctl.env")
+    def test_the_examples_of_the_help(self):
+        desk = self.desk
+        desk.do("unset ${!ETCDCTL_*}; etcddutl du --env-file cluster/admin/etcdctl.env")
         connect, look, by_revision, by_time = re.findall(
             r"^  ((?:\.|etcddutl) .*)", desk.do("etcddutl undo --help"), re.MULTILINE)
         desk.do(f"{connect} && etcdctl put /app/password hush && etcdctl del --prefix /app/")
         desk.do(by_revision.replace("41", re.search(r"--revision (\d+)", desk.run(look)[1])[1]))
         self.assert_value(desk, "/app/password", "hush")
-        self.await_archive(4, "--env-file cluster/m1/etcdd.env")
+        self.await_archive(5)
         by_time = by_time.replace("-10m", desk.do("date -u +%FT%T.%NZ").strip())
-        desk.do("etcdctl del --prefix /app/ && etcdctl compact 5")
-        self.await_archive(5, "--env-file cluster/m1/etcdd.env")
+        desk.do("etcdctl del --prefix /app/ && etcdctl compact 6")
+        self.await_archive(6)
         desk.do(by_time)
         self.assert_value(desk, "/app/password", "hush")
 
@@ -69,13 +64,27 @@ class UndoPageTest(reader.PageTest):
         replicas = registry.Object("replicasets/shop/web", web, form="json")
         pod = registry.Object("pods/shop/web-1", replicas, form="json")
         for one, terminating in (shop, 0), (web, 0), (replicas, 0), (pod, 0), (shop, 1):
-            self.m.do(f"etcdctl put {one.key.decode()} '{one.value(terminating).decode()}'")
+            self.desk.do(f"etcdctl put {one.key.decode()} '{one.value(terminating).decode()}'")
         for one in pod, replicas, web, shop:
-            self.m.do(f"etcdctl del {one.key.decode()}")
-        self.m.do("etcdctl compact 10")
-        self.await_archive(10)
-        self.follow(self.below("A Kubernetes namespace"), self.m)
-        self.assert_value(self.m, shop.key.decode(), shop.value().decode())
+            self.desk.do(f"etcdctl del {one.key.decode()}")
+        self.desk.do("etcdctl compact 11")
+        self.await_archive(11)
+        self.follow(self.below("A Kubernetes namespace"), self.desk)
+        self.assert_value(self.desk, shop.key.decode(), shop.value().decode())
+
+    def test_lost_writes(self):
+        self.desk.do("etcdctl put /stock 9 && etcdctl put /orders/17 paid && etcdctl put /stock 8")
+        self.await_archive(5)
+        self.m1.do("systemctl stop etcdd && cp -r /var/lib/etcdd m1.old && scp -r m1.old desk:")
+        self.m1.do("etcddutl restore --env-file /etc/default/etcdd --revision 3 --yes"
+                   " && systemctl start etcdd")
+        self.desk.do("etcdctl put /stock 5")
+        self.await_archive(2_000_000_001)
+        self.follow(self.below("Lost writes"), self.desk)
+        self.assert_value(self.desk, "/orders/17", "paid")
+        self.assert_value(self.desk, "/stock", "5")
+        self.assertIn("after revision 3 expire with it",
+                      self.m1.do("etcddutl backup accept-loss --env-file /etc/default/etcdd"))
 
 
 if __name__ == "__main__":

@@ -70,7 +70,7 @@ class DisasterTest(backup_case.BackupTest):
             (m.folder / "env").write_text("".join(f"{k}={v}\n" for k, v in settings.items()))
         _, _, first, others, _ = [command.text.replace("--time -10m", "")
                                   for command in page.parse(page.read("docs/backup.md"))
-                                  if command.heading == "Restore to ten minutes ago"]
+                                  if command.heading == "Restore a cluster"]
         pinned = re.search("other members with: (.*)", self.restore_and_start(machines[0], first))
         for m in machines[1:]:
             self.restore_and_start(m, others.replace("FLAGS", pinned[1]))

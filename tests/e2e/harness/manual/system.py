@@ -43,6 +43,7 @@ class Service:
         for file in map(pathlib.Path, self._setting("EnvironmentFile")):
             lines += file.read_text("utf-8").splitlines() if file.exists() else []
         variables = dict(line.split("=", 1) for line in lines if line and line[0] != "#")
+        variables = {name: value.strip('"') for name, value in variables.items()}
         variables.setdefault("AWS_EC2_METADATA_DISABLED", "true")
         for line in self._setting("ExecStartPre"):
             words = shlex.split(line.lstrip("+").replace("$$", "$").replace("\\\\", "\\"))
@@ -105,11 +106,13 @@ def apt(verb, package):
 
 
 def apt_get(*words):
-    """A first installation, on a machine that has its settings already."""
-    *options, package = words
+    """A first installation, on a machine that has its settings already, or an upgrade."""
+    *options, package = (word for word in words if word != "--allow-downgrades")
     assert options == ["install", "--yes", "-o", "Dpkg::Options::=--force-confold"]
     assert "/" in package and os.path.isfile(package)
     Service("etcdd").journal.touch()
+    if "--allow-downgrades" in words:
+        apt("install", package)
 
 
 def make(target):

@@ -1,4 +1,4 @@
-"""What top charges to keys, compared with a model of docs/top.md under seeded random requests."""
+"""What top charges to keys under seeded requests, against docs/reference/monitoring.md."""
 
 import collections
 import random

@@ -1,25 +1,26 @@
 #!/usr/bin/env python3
 """The commands of docs/memory.md do what it says."""
 
-import re
-
 from manual import reader
 
 
 class MemoryPageTest(reader.PageTest):
     page = "docs/memory.md"
-    not_run = dict.fromkeys(["echo", "until", "systemctl"], "needs systemd; tests/guests runs it")
+    not_run = dict.fromkeys(["for m in", "echo", "until", "systemctl"],
+                            "needs systemd; tests/guests/service_test.py sets the limits")
 
     def test_the_page(self):
-        m = self.machine("m1")
-        log = m.serve("etcdd --memory-limit-bytes 1073741824")
-        line, = self.below("Set the memory limit")
-        line.text = re.sub(r'"processors":\d+', '"processors":...', line.text)
-        self.assert_logged([line], log)
-        m.do("etcdctl put k v")
-        self.follow(self.below("See what uses the memory"), m)
-        self.follow(self.below("Free memory for keys"), m)
-        self.assertIn("has been compacted", m.run("etcdctl get k --rev 1")[1])
+        desk, m1, *_ = self.init_cluster("--set ETCD_MEMORY_LIMIT_BYTES=1073741824")
+        self.assertIn('"memory that this member may use","limit-bytes":1073741824,'
+                      '"source":"--memory-limit-bytes"', m1.do("journalctl -u etcdd -n 1000"))
+        self.follow(self.below("See what uses the memory"), desk)
+
+        lease = desk.do("etcdctl lease grant 3600").split()[1]
+        desk.do(f"etcdctl put leased v --lease {lease}")
+        for command in self.below("Free memory for keys"):
+            command.text = command.text.replace("ID", lease)
+            self.follow(command, desk)
+        self.assertEqual(desk.do("etcdctl get leased"), "")
 
 
 if __name__ == "__main__":

@@ -1,33 +1,94 @@
 #!/usr/bin/env python3
 """The commands of docs/operations.md do what it says."""
 
-from manual import machine, reader
+import re
+import sys
+
+from manual import machine, page, reader
+
+# It runs on the member's machine, because the page's address is a loopback address.
+_COLLECTOR = """
+import time
+import collectors
+collector = collectors.OwnCollector(4317)
+while True:
+    print("spans:", *(span.name for span in collector.spans()), flush=True)
+    time.sleep(0.2)
+"""
+
+
+def add_settings_of_m1(desk, lines):
+    with desk.path("cluster/m1/etcdd.env").open("a") as settings:
+        settings.write(lines)
+    desk.do("scp -r cluster/m1 root@m1: && ssh root@m1 sh m1/install.sh")
 
 
 class OperationsPageTest(reader.PageTest):
     page = "docs/operations.md"
 
+    def test_monitor_and_trace(self):
+        desk, m1, *_ = self.init_cluster()
+        m1.write("collect.py", _COLLECTOR)
+        log = m1.start(f"PYTHONPATH={page.ROOT}/tests/e2e/harness {sys.executable} collect.py")
+        machine.until("the collector", lambda: "spans:" in log.read_text())
+        add_settings_of_m1(desk, self.content(*self.below("Trace a request")) +
+                           "ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2381\n")
+        desk.insist("ETCDCTL_ENDPOINTS=https://10.0.0.1:2379 etcdctl put k v")
+        machine.until("the span", lambda: "etcdserverpb.KV/Put" in log.read_text())
+
+        for probe in self.below("Monitor the cluster") + self.below("A slow disk"):
+            machine.until(probe.text, lambda probe=probe: not probe.fault(*desk.run(probe.text)))
+            probe.used = True
+        metrics = desk.do("curl -s http://10.0.0.1:2381/metrics")
+        for name in "bytes", "held_seconds_total":
+            self.assertIn(f"\netcdd_write_window_{name} ", metrics)
+
+    def test_the_console_and_top(self):
+        desk, *_ = self.init_cluster()
+        console, = self.below("The console")
+        log = desk.start(console.text)
+        machine.until("the code", lambda: not console.fault(0, log.read_text()))
+        desk.insist("curl -sf http://127.0.0.1:8080/console/")
+        console.used = True
+
+        self.follow(self.below("Find what loads the cluster"), desk)
+        desk.do("etcdctl put /app/colour blue")
+        self.assertRegex(desk.do("etcddutl top --once -w json"),
+                         r'{"window_seconds":.*"sampled":false,.*"prefixes":\[{"prefix":"/app/",')
+
+    def test_usage_and_quotas(self):
+        desk, *_ = self.init_cluster()
+        self.follow(self.below("Find what fills the database") + self.below("Limit a prefix"), desk)
+        desk.do("etcdctl put /app/jobs/2 waiting")
+
     def test_a_full_database(self):
-        m = self.machine("m1")
-        m.serve("etcdd --quota-backend-bytes 16777216")
+        desk, *_ = self.init_cluster("--set ETCD_QUOTA_BACKEND_BYTES=16777216")
         put = "head -c 750000 /dev/urandom | base64 | etcdctl put large"
-        machine.until("a full database", lambda: "space exceeded" in m.run(put)[1])
-        self.follow(self.below("A full database"), m)
+        machine.until("a full database", lambda: "space exceeded" in desk.run(put)[1])
+        desk.insist("etcdctl alarm list | grep alarm:NOSPACE")
+        refused, doctor, compact, *checks = self.below("A full database")
+        self.follow(refused, desk)
+        self.follow(doctor, desk, may_fail=True)  # its exit code reports the alarm
+        revision = re.search(r"etcdctl\s+compact\s+(\d+)", desk.run(doctor.text)[1])[1]
+        compact.text = compact.text.replace("REVISION", revision)
+        self.follow([compact, *checks], desk)
 
-    def test_a_healthy_member(self):
-        m = self.machine("m1")
-        self.follow(self.below("Compact the history automatically"), m)
-        m.do("etcdctl put k v")
-        for heading in "Disk space", "A client that floods the cluster", "A slow disk":
-            self.follow(self.below(heading), m)
+    def test_move_the_wal(self):
+        desk, m1, *_ = self.init_cluster()
+        members = desk.do("etcdctl member list | cut -d, -f1")
+        m1.do("mkdir /mnt/wal /var/lib/disk && mount --bind /var/lib/disk /mnt/wal")
+        m1.write("/etc/fstab", "/var/lib/disk /mnt/wal none bind 0 0\n")
+        *move, setting, start, check = self.below("Move the WAL to its own disk")
+        self.follow(move, desk)
+        add_settings_of_m1(desk, self.content(setting))
+        self.assertEqual(m1.servers(), [])
+        self.follow([start, check], desk)
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.1:2379")
+        self.assertEqual(desk.do("etcdctl member list | cut -d, -f1"), members)
+        m1.do("ls /var/lib/disk/*.wal && ! ls /var/lib/etcdd/member/wal/*.wal")
 
-    def test_inspect_files(self):
-        m = self.machine("m1")
-        m.serve("etcdd")
-        m.do("etcdctl put k v && etcdctl snapshot save backup.db")
-        m.end()
-        self.follow(self.below("Inspect a member's files") + self.below("Tab completion"), m)
-        self.assertIn("etcddutl", m.do("complete -p etcddutl"))
+    def test_tab_completion(self):
+        self.machine("desk").do("source <(etcddutl completion bash) && complete -p etcddutl")
 
 
 if __name__ == "__main__":

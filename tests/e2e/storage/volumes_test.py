@@ -1,4 +1,4 @@
-"""Starts, restores, migrations and repairs keep the layouts of docs/volumes.md."""
+"""Starts, restores, migrations and repairs keep the layouts of docs/reference/data-directory.md."""
 
 import glob
 import os

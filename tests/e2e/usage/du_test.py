@@ -1,4 +1,4 @@
-"""`etcddutl du` and the service behind it (docs/usage.md)."""
+"""`etcddutl du` and the service behind it (docs/operations.md)."""
 
 import base64
 import json

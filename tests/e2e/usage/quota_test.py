@@ -1,4 +1,4 @@
-"""`etcddutl quota`, and what clients notice of it (docs/usage.md)."""
+"""`etcddutl quota`, and what clients notice of it (docs/operations.md)."""
 
 import unittest
 

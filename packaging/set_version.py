@@ -8,7 +8,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 FILES = ("CMakeLists.txt", "packaging/helm/etcdd/Chart.yaml", "README.md", "docker/README.md",
-         "docs/*.md")
+         "docs/*.md", "docs/reference/*.md")
 # After these, a version means the current one. Elsewhere it states a fact about that release.
 BEFORE_VERSION = r"etcdd VERSION |[Vv]ersion: |etcdd(?:-v|[-:._])|\btag(?:=|: )"
 UNRELEASED = "\n## Unreleased\n"
@@ -50,9 +50,7 @@ def with_row(page: str, old: str, new: str) -> str:
     if not row or f" {level} " not in row[1].split("|"):
         sys.exit(f"add the row '{new_start.strip()}' to the table of versions in docs/upgrades.md, "
                  f"with feature level {level} and its data formats")
-    # A commit cannot contain its own hash, so the row names the tag.
-    cells = re.sub(r"\b([0-9a-f]{7,}|v[\d.]+)\b", f"v{new}", row[1])
-    return page[:row.end()] + new_start + cells + page[row.end():]
+    return page[:row.end()] + new_start + row[1] + page[row.end():]
 
 
 def set_version(new: str) -> None:

@@ -5,6 +5,7 @@ import time
 import debian_packages
 import guest_case
 import tarball
+from manual import page
 
 _PAGE = "docs/install.md"
 
@@ -15,6 +16,12 @@ class InstallTest(guest_case.GuestTest):
         m.do("dpkg -i /opt/etcd-server_*.deb")
         m.insist("etcdctl put greeting hello")
         return m
+
+    def migrate(self, m):
+        script, = (block for block in page.parse(page.read("docs/migration.md")) if block.is_file)
+        m.write("/root/switch-to-etcdd", script.text)
+        m.do("systemctl stop etcd && sh /root/switch-to-etcdd")
+        m.insist("etcdctl endpoint health")
 
     def assert_etcd_can_pause(self, m):
         m.do("systemctl stop etcd")
@@ -64,7 +71,7 @@ class InstallTest(guest_case.GuestTest):
         said = m.do("apt install ./etcdd_*.deb")
         self.assert_etcd_can_pause(m)
         self.assertIn("stays disabled", said)
-        self.follow(_PAGE, "From Debian's `etcd-server`", m)
+        self.migrate(m)
         self.follow(_PAGE, "The names `etcd` and `etcdutl`", m)
         self.assert_both_names_work(m)
         m.do("apt purge etcd-server")
@@ -87,7 +94,7 @@ class InstallTest(guest_case.GuestTest):
         m.reboot()
         m.do("! systemctl start etcd && systemctl enable etcd && ! systemctl start etcd")
         m.do("! pgrep -x etcdd")
-        self.follow(_PAGE, "From Debian's `etcd-server`", m)
+        self.migrate(m)
         self.assert_both_names_work(m)
         self.assert_greets(m)
         m.do("test ! -e /etc/etcdd-not-migrated")

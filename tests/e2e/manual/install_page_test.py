@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""docs/install.md says exactly what Debian's etcdctl lacks. Other tests run its commands."""
+"""The manual says exactly what Debian's etcdctl lacks. Other tests run docs/install.md."""
 
 import re
 
@@ -14,11 +14,9 @@ def flags(help_text):
 
 class InstallPageTest(reader.PageTest):
     page = "docs/install.md"
-    not_run = {"make tarball": "tarball_build_test does it", "make dist": "it builds all for arm64",
+    not_run = {"make tarball": "tarball_build_test does it",
                "make package": _PACKAGES, "apt ": _PACKAGES, "etcdctl put": _PACKAGES,
                "systemctl ": "tests/guests runs it",
-               "packaging/in_debian.sh": "it builds everything anew",
-               "make install": "install_test does it", "systemd-sysusers": _PACKAGES,
                "make image": "image_test does it", "docker run": "image_test does it"}
 
     def lacks(self, m, command=""):
@@ -34,14 +32,14 @@ class InstallPageTest(reader.PageTest):
         return missing
 
     def test_what_debian_s_etcdctl_lacks(self):
-        for heading in "From the tarball", "Run it under systemd", "From Debian's `etcd-server`":
+        for heading in "From the tarball", "Run it under systemd":
             for command in self.below(heading):
                 command.used = not command.text.startswith("make")  # package_test runs them
         m = self.machine("m1")
         versions = m.run("/usr/bin/etcdctl version; etcdctl version")[1]
         if re.findall(r"API version: (\S+)", versions) != ["3.4", "3.7"]:
             self.skipTest("needs Debian 12's etcdctl, and etcdctl 3.7")
-        table = page.read(self.page).split("### Debian's etcdctl")[1].split("\n## ")[0]
+        table = page.read("docs/reference/packages.md").split("### Debian's etcdctl")[1]
         listed = set()
         for commands, missing in re.findall(r"^\| (`.*|all) \| (.*) \|$", table, re.MULTILINE):
             commands = commands.replace("`", "").split(", ")

@@ -1,97 +1,80 @@
 #!/usr/bin/env python3
 """The commands of docs/migration.md take etcd's data to etcdd and back."""
 
+import dataclasses
 import re
 
-import member
-from manual import machine, reader
+from manual import reader
 
 
 class MigrationPageTest(reader.PageTest):
     page = "docs/migration.md"
     etcd_release = "3.6.4"
 
-    def start_etcd(self, machines):
-        for m in machines:
-            flags = " ".join(f"--{flag} {value}" for flag, value in reader.flags(m).items())
-            m.launch(f"etcd --data-dir {m.name}.etcd {flags}")
-        for m in machines:
-            m.await_servers()
-        m.insist("etcdctl --endpoints m1:2379 put greeting hello")
+    def setUp(self):
+        super().setUp()
+        self.desk, self.members = self.machine("desk"), self.three()
+        script, = self.below("Before you start")
+        for m in self.members:
+            m.write("switch-to-etcdd", self.content(script))
+            # The stand-in for systemd runs both services under one user ID.
+            m.do("echo etcd:x:379:379::/:/bin/false >>/etc/passwd && mkdir /var/lib/etcd")
+        self.members[0].do("mkdir /var/lib/etcdd")  # as the package does
+        self.start_services(self.members, "etcd", "ETCD_DATA_DIR=/var/lib/etcd/default\n")
+        self.desk.do("export ETCDCTL_ENDPOINTS=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379")
+        self.await_step("3 of 3 members run etcd.")
 
-    def await_step(self, m, text, options=""):
-        ask = f"etcddutl migrate-cluster --peer-urls http://{m.ip}:2380 {options}"
-        machine.until(text, lambda: text in m.run(ask)[1])
+    def await_step(self, text, options=""):
+        """Returns the output of the first check that prints this text."""
+        ask = f"etcddutl migrate-cluster --peer-urls http://10.0.0.1:2380 {options}"
+        self.desk.insist(f"{ask} >step; grep -F '{text}' step")
+        return self.desk.do("cat step")
 
-    def test_live_there_and_back(self):
-        machines = self.three()
-        self.start_etcd(machines)
-        ask, *change = self.below("Rolling migration")
-        self.follow(ask, machines[0])
-        # One member stays with etcd, to save time: test_in_one_go changes all.
-        for changed, m in enumerate(machines[:2], 1):
-            m.end()
-            self.follow(change, m)
-            self.await_step(m, f"{3 - changed} of 3 members run etcd.")
+    def assert_greeting(self, value, members):
+        for m in members:
+            self.assert_value(self.desk, "greeting", value, f"{m.ip}:2379")
+
+    def test_rolling_and_back_member_by_member(self):
+        self.follow(self.below("Rolling migration"), self.desk)
         ask, *replace = self.below("Roll back to etcd")
-        for m in machines[:2]:
-            self.follow(ask, m)
-            m.end()
-            others = [f"{other.ip}:2379" for other in machines if other is not m]
+        for _ in self.members:
+            self.follow(ask, self.desk)
+            step = self.await_step("member remove", "--back")
+            member_id, name = re.search(r"remove (\w+)\s+etcdctl member add (\w+)", step).groups()
+            m, = (m for m in self.members if m.name == name)
             for command in replace:
                 # A person types too slowly to meet a member that has not applied the last change.
                 # Such an etcd drops the next change, and a new etcd that asks it exits.
-                for endpoint in others:
-                    self.assert_value(m, "greeting", "hello", endpoint)
-                self.follow(command, m)
-            self.assert_value(m, "greeting", "hello")
-        self.await_step(m, "All members run etcd. It is done", "--back")
+                self.assert_greeting("hello", set(self.members) - {m})
+                text = command.text.replace("m1", name).replace("10.0.0.1", m.ip)
+                self.follow(dataclasses.replace(command, text=text.replace("ID", member_id)),
+                            self.desk)
+                command.used = True
+            self.assert_greeting("hello", [m])
+        self.await_step("All members run etcd. It is done", "--back")
 
-    def test_in_one_go(self):
-        machines = self.three()
-        self.start_services(machines, "etcd")
-        script, = self.below("Under systemd")
-        for m in machines:
-            m.write("switch-to-etcdd", self.content(script), 0o755)
-        machines[0].do("mkdir /var/lib/etcdd")  # as the package does
-        desk = self.machine("desk")
-        self.await_step(machines[0], "3 of 3 members run etcd.")
-        self.follow(self.below("Migrate all members with one command"), desk)
-        self.follow(self.below("Finish the migration"), desk)
-        self.await_step(machines[0], "All members run etcdd. It is done")
-        self.assert_value(desk, "greeting", "hello", "m1:2379")
+    def test_finished_and_back_with_a_snapshot(self):
+        self.follow(self.below("Rolling migration") + self.below("Finish the migration"), self.desk)
+        self.await_step("All members run etcdd. It is done")
+        self.desk.insist("etcdctl put greeting later")
+        self.assert_greeting("later", self.members)
+        save, export, stop, *restore = self.below("Roll back with a snapshot")
+        self.follow([save, export, stop], self.desk)
+        self.follow(restore, *self.members)
+        self.assert_greeting("later", self.members)
+        self.await_step("3 of 3 members run etcd.")
 
-    def test_one_member_there_and_back(self):
-        m = self.machine("m1")
-        m.serve("etcd")
-        m.do("etcdctl put greeting hello")
-        before, start, after = self.below("Offline migration")
-        convert, = self.below("Leave etcd's directory untouched")
-        self.follow(before, m)
-        old_hash = re.search(r", \d+", m.do(before.text))[0]
-        m.end()
-        self.follow([convert, start, after], m)
-        self.assertIn(old_hash, m.do(after.text))
-        m.do("etcdctl put greeting later")
-        save, *restore = self.below("Roll back with a snapshot")
-        self.follow(save, m)
-        for commands, value in ((restore, "later"),
-                                (self.below("Roll back to etcd's old files"), "hello")):
-            m.end()
-            self.follow(commands, m)
-            self.assert_value(m, "greeting", value)
-        m.end()
-        m.serve("etcdd --data-dir new.etcd")
-        self.assert_value(m, "greeting", "hello")
+    def test_offline(self):
+        def hashes():
+            return re.findall(r":2379, (\d+)", self.desk.do("etcdctl endpoint hashkv"))
 
-    def test_beside_etcd_3_4(self):
-        machines, fourth = self.three(), self.machine("m4")
-        if "Version: 3.4.23" not in fourth.run("/usr/bin/etcd --version")[1]:
-            self.skipTest("Debian 12's etcd is not installed")
-        for m in machines:
-            m.install("etcd", member.installed("etcd"))
-        self.start_etcd(machines)
-        self.follow(self.below("Join a cluster of etcd 3.4"), fourth)
+        self.assert_greeting("hello", self.members)
+        before = hashes()
+        self.assertEqual(len(before), 3)
+        self.follow(self.below("Offline migration"), self.desk)
+        self.assertEqual(hashes(), before)
+        self.await_step("All members run etcdd. It is done")
+        self.assert_greeting("hello", self.members)
 
 
 if __name__ == "__main__":

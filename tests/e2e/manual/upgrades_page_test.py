@@ -4,30 +4,39 @@
 import released
 from manual import machine, reader
 
+_RELEASE_1_2 = "dd0a5ec8"
+
 
 class UpgradesPageTest(reader.PageTest):
     page = "docs/upgrades.md"
     not_run = dict.fromkeys(("sha256sum", "diff", "sh -e"), "package_test does it under systemd")
 
-    def test_member_by_member(self):
-        machines = self.three()
-        for m in machines:
-            m.install("etcdd", released.program("6f185a9"))
-        self.start_services(machines)
-        for m in machines:
-            m.write("etcdd_1.deb", "")
-            self.follow(self.below("Upgrade a cluster"), m)
-            self.follow(self.below("Versions"), m)
-            self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
-        self.follow(self.below("The feature level"), m)
+    def machine(self, name):
+        m = super().machine(name)
+        m.install("etcdd", released.program(_RELEASE_1_2))
+        m.install("etcddutl", released.program(_RELEASE_1_2, "etcddutl"))
+        return m
 
-    def test_downgrade(self):
-        m = self.machine("m1")
-        if "version: 3.4." in m.do("etcdctl version"):
-            self.skipTest("etcdctl 3.4 has no command `downgrade`")
-        m.serve("etcdd")
-        machine.until("a version", lambda: 'cluster":"3' in m.do("curl 127.0.0.1:2379/version"))
-        self.follow(self.below("Downgrade"), m)
+    def test_from_1_2_with_unchanged_settings(self):
+        desk, *machines = self.init_cluster()
+        loop, doctor = self.below("Upgrade a cluster")
+
+        def old_members():
+            return [m for m in machines if "etcdd Version: 1.2." in m.do("etcdd --version")]
+
+        def upgrades_all():
+            self.follow(loop, desk, may_fail=True)  # it stops during an election
+            return not old_members()
+
+        desk.do("ssh m3 systemctl stop etcdd")
+        self.assertFalse(upgrades_all())
+        self.assertEqual(old_members(), machines)
+        desk.do("ssh m3 systemctl start etcdd")
+        machine.until("the upgrade", upgrades_all)
+        self.follow([doctor, *self.below("Versions")], desk)
+        self.assertNotIn(" 1.2.0", desk.run(doctor.text)[1])
+        for m in machines:
+            self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
 
 
 if __name__ == "__main__":

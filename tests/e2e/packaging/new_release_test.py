@@ -17,7 +17,8 @@ FILES = {
     "CMakeLists.txt": "project(etcdd VERSION 4.5.6 LANGUAGES CXX)\n",
     "CHANGELOG.md": "# Changelog\n\n## Unreleased\n\nNews.\n\n## 4.5.6\n",
     "README.md": PAGE.format("4.5.6"),
-    "docs/upgrades.md": "# Upgrades\n| 4.5 | 1a2b3c4d | 3 | 1 to 4 |\n",
+    "docs/reference/packages.md": PAGE.format("4.5.6"),
+    "docs/upgrades.md": "# Upgrades\n| 4.5 | 3 | 1 to 4 |\n",
     "mvcc/backend/buckets.h": "kFeatureLevelMax = 3;\n",
     "packaging/helm/etcdd/Chart.yaml": "version: 4.5.6\nappVersion: 4.5.6\n",
     "tests/e2e/testdata/released_commits.txt": "1a2b3c4d\n",
@@ -80,7 +81,8 @@ class NewReleaseTest(unittest.TestCase):
         for name, text in {"CMakeLists.txt": "VERSION 4.6.0 ", "README.md": PAGE.format("4.6.0"),
                            "packaging/helm/etcdd/Chart.yaml": "version: 4.6.0\nappVersion: 4.6.0",
                            "CHANGELOG.md": "## 4.6.0\n\nNews.\n\n## 4.5.6",
-                           "docs/upgrades.md": "4 |\n| 4.6 | v4.6.0 | 3 | 1 to 4 |\n"}.items():
+                           "docs/reference/packages.md": PAGE.format("4.6.0"),
+                           "docs/upgrades.md": "4 |\n| 4.6 | 3 | 1 to 4 |\n"}.items():
             self.assertIn(text, self.git("show", f"v4.6.0:{name}"))
         short = self.git("rev-parse", "v4.6.0^{commit}")[:8]
         testdata = "HEAD:tests/e2e/testdata"

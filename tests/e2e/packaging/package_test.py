@@ -5,6 +5,7 @@ its package manager and systemd."""
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import tempfile
 import uuid
@@ -125,10 +126,10 @@ class PackageTest(case.ClusterTest):
         self.apt("install /packages/etcdd.deb")
         self.on_machine("systemctl stop etcd && ! systemctl is-enabled etcdd")
         self.on_machine("! systemctl start etcdd")
-        migrate = next(command.text for command in page.parse(page.read("docs/install.md"))
-                       if command.heading.startswith("From Debian's"))
+        migrate = next(f"sh -c {shlex.quote(block.text)}"
+                       for block in page.parse(page.read("docs/migration.md")) if block.is_file)
         self.on_machine(migrate)
-        self.assertEqual(self.on_machine(f"! {migrate}"), "etcdd has data already")
+        self.assertIn("is not the data directory of etcd", self.on_machine(f"! {migrate}"))
         self.apt("remove etcdd")
         self.apt("install /packages/etcdd.deb")
         image.run("docker", "restart", self.machine)

@@ -1,5 +1,5 @@
 """A member of etcdd joins a running cluster of the installed etcd, under load: as a learner, from a
-snapshot, then as a voter (docs/migration.md, "Join a cluster of etcd 3.4")."""
+snapshot, then as a voter (docs/reference/migration-rules.md, "Join a cluster of etcd 3.4")."""
 
 import json
 import os

@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
 """The commands of docs/damage.md do what it says, and repairs log what it quotes."""
 
+import json
+import re
+
 import damaged_files
-from manual import reader
+from manual import machine, reader
 
 # With a snapshot, the log cannot rebuild the storage.
-SHORT_LOG = "ETCD_SNAPSHOT_COUNT=5\n"
+SHORT_LOG = "--set ETCD_SNAPSHOT_COUNT=5"
+SETTINGS = "--env-file /etc/default/etcdd"
 
 
 def damage_storage(m):
@@ -25,37 +29,66 @@ def damage_log(m):
 class DamagePageTest(reader.PageTest):
     page = "docs/damage.md"
 
-    def cluster(self):
-        """The last of three members; etcdctl there asks the first."""
-        *_, last = machines = self.three()
-        self.start_services(machines, more=SHORT_LOG)
-        last.do("export ETCDCTL_ENDPOINTS=m1:2379")
-        last.do("for i in $(seq 12); do etcdctl put k $i; done")
-        self.assert_value(last, "k", "12", "m3:2379")
-        return last
+    def cluster(self, count=3):
+        desk, *machines = self.init_cluster(
+            f"--backup-url file:///mnt/backups/etcd {SHORT_LOG}", count)
+        for number in range(1, 13):
+            desk.insist(f"etcdctl put k {number}")
+        self.assert_all_data(desk, machines)
+        return desk, *machines
+
+    def assert_all_data(self, desk, machines):
+        for m in machines:
+            for key, value in ("greeting", "hello"), ("k", "12"):
+                self.assert_value(desk, key, value, f"https://{m.ip}:2379")
 
     def test_repairs(self):
-        m = self.cluster()
+        desk, *_, m3 = self.cluster()
         quoted = self.below("Watch a repair")
         for damage, lines in (damage_storage, quoted[:3]), (damage_log, quoted[3:]):
-            damage(m)
-            m.do("systemctl start etcdd")
-            self.assert_logged(lines, m.path("/run/etcdd.log"))
-            self.assert_value(m, "greeting", "hello", "m3:2379")
-        self.follow(self.below("Find out what happened"), m)
+            damage(m3)
+            m3.do("systemctl start etcdd")
+            self.assert_logged(lines, m3.path("/run/etcdd.log"))
+            self.assert_all_data(desk, [m3])
 
-    def test_a_single_member(self):
-        m = self.machine("m1")
-        m.do("systemctl start etcdd && etcdctl put greeting hello")
-        stop, check = self.below("Check a data directory")
-        self.follow([stop, check], m)
-        damage_storage(m)
-        code, output = m.run(check.text)
+    def test_the_corrupt_alarm(self):
+        desk, *_, m3 = self.cluster()
+        member_id = int(re.search(r"(\w+), started, m3,", desk.do("etcdctl member list"))[1], 16)
+        alarm = json.dumps({"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": str(member_id)})
+        desk.insist("curl -sf --cacert $ETCDCTL_CACERT --cert $ETCDCTL_CERT --key $ETCDCTL_KEY "
+                    f"https://{m3.ip}:2379/v3/maintenance/alarm -d '{alarm}'")
+        machine.until("the alarm",
+                      lambda: "corruption_alarm on m3" in desk.run("etcddutl doctor")[1])
+        m3.do(f"systemctl stop etcdd && etcddutl set-aside {SETTINGS} && systemctl start etcdd")
+        desk.insist("etcdctl member list | grep ', started, m3,.*false'")
+        desk.insist("etcdctl alarm disarm")
+        self.assert_all_data(desk, [m3])
+
+    def salvage_and_restore(self, damage, count):
+        desk, *machines = self.cluster(count)
+        m1, *others = machines
+        check, = self.below("Check a data directory")
+        self.follow(check, desk)
+        for m in machines:
+            damage(m)
+        code, output = desk.run(check.text)
         self.assertNotEqual(code, 0)
         self.assertIn("is damaged", output)
-        self.follow(self.below("A single member"), m)
-        self.assertIn("/var/lib/saved/member", m.do(f"ls -l /proc/{m.servers()[0]}/fd || true"))
-        self.assert_value(m, "greeting", "hello")
+        self.follow(self.below("Salvage the data"), m1)
+        restore = f"etcddutl restore {m1.path('saved.db')} {SETTINGS}"
+        output = m1.do(restore)
+        for m in others:
+            flags = re.search("restore the other members with: (.*)", output)[1]
+            m.do(f"{restore} {flags}")
+        for m in machines:
+            m.do("systemctl start --no-block etcdd")
+        self.assert_all_data(desk, machines)
+
+    def test_salvage_of_a_single_member(self):
+        self.salvage_and_restore(damage_storage, count=1)
+
+    def test_salvage_when_all_members_are_corrupt(self):
+        self.salvage_and_restore(damage_log, count=3)
 
 
 if __name__ == "__main__":

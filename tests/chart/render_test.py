@@ -174,6 +174,9 @@ class ObjectsTest(ChartTest):
         self.assertGreater(len(files), 3)
         for values in files:
             render(values.get("etcd", values) if "dependencies" not in values else {})
+        own = re.findall(r"(?m)^\| `(\S+\.existingSecret)`", page.read("docs/reference/chart.md"))
+        self.assertEqual(len(own), 3)
+        render(*(setting(path, "etcd-keys") for path in own))
         options = [shlex.split(command.text.replace("\\\n", ""), comments=True)
                    for command in commands if command.text.startswith("helm ")]
         self.assertGreater(len(options), 3)
@@ -400,7 +403,8 @@ class RefusalsTest(ChartTest):
                 "backup.restoreIfEmpty": True, "auth.token.signMethod": "HS256",
                 "metrics.prometheusRule.enabled": True, "replicaCount": 0}.items():
             self.assert_refused(name, setting(name, value))
-            self.assertIn(f"`{name}`", page.read("docs/helm.md"))
+            self.assertIn(f"`{name}`",
+                          page.read("docs/helm.md") + page.read("docs/reference/chart.md"))
         for name in ("ETCD_INITIAL_CLUSTER_STATE", "ETCD_ROOT_PASSWORD", "ETCD_CFG_NAME",
                      "ETCD_FORCE_NEW_CLUSTER"):
             self.assert_refused(name, {"extraEnvVars": [{"name": name, "value": "x"}]})

@@ -1,6 +1,6 @@
-# The names are those of Bitnami's etcd chart. docs/helm.md explains the tasks, and lists the values
-# of that chart which are refused or have no effect. Labels, annotations, the names of existing
-# Secrets and all that is copied into a pod may contain templates.
+# The names are those of Bitnami's etcd chart. docs/helm.md explains the tasks, and
+# docs/reference/chart.md lists Bitnami's values that are refused or have no effect. Labels,
+# annotations, the names of existing Secrets and all that is copied into a pod may be templates.
 
 # The number of members, 1 to 9. Change it with `helm upgrade`, never with `kubectl scale`.
 replicaCount: 1

@@ -4,7 +4,6 @@ FromEtcd370Test runs only if it is named: CI does not build its releases of etcd
 
 import datetime
 import json
-import re
 import shutil
 import string
 import sys
@@ -15,14 +14,13 @@ import yaml
 import certificates
 import registry
 from manual import machine, page, reader
+from manual.kubeadm_steps import ARCHIVE, ETCD_IMAGE, OTHER_PODS, SNAPSHOT, KubeadmSteps
 
-ETCD_IMAGE = "registry.k8s.io/etcd:3.6.4-0"
 MANIFESTS = "/etc/kubernetes/manifests"
-OTHER_PODS = "kube-apiserver", "kube-controller-manager", "kube-scheduler"
 KEY = "namespace"
 
 
-class NodesTest(reader.PageTest):
+class NodesTest(KubeadmSteps, reader.PageTest):
     page = "docs/kubernetes.md"
     etcd_image = ETCD_IMAGE
 
@@ -38,7 +36,7 @@ class NodesTest(reader.PageTest):
             self.fill_registry(node)
             self.write_manifests(node, self.etcd_image, self.nodes)
             node.start("kubelet")
-        self.follow(self.below("Prepare a shell on each node"), *self.nodes)
+            self.prepare_node(node)
         self.await_all(None)
         self.nodes[0].insist(f"etcdctl put {KEY} first")
         # As after `kubeadm upgrade`, the manifest of a member with data names no other member.
@@ -51,8 +49,7 @@ class NodesTest(reader.PageTest):
     def fill_registry(self, node):
         programs = self.programs()
         images = {**self.etcd_images(),
-                  self.image: {"etcd": programs["etcdd"], "etcddutl": programs["etcddutl"],
-                               "etcdctl": programs["etcdctl"]},
+                  self.image: {"etcd": programs["etcdd"]},
                   "other": {"sleep": shutil.which("sleep")}}
         for image, content in images.items():
             for name, path in content.items():
@@ -79,9 +76,9 @@ class NodesTest(reader.PageTest):
                 metrics = node.do("curl -s 127.0.0.1:2381/metrics")
                 self.assertEqual("etcdd" if "\netcdd_" in metrics else "etcd", runs)
 
-    def change_to_etcdd(self):
+    def change_to_etcdd(self, release="3.6.4"):
         for node in self.nodes:
-            self.follow(self.below("Migrate to etcdd"), node)
+            self.migrate_node(node, release)
         self.await_all("first", "etcdd")
 
 
@@ -94,20 +91,17 @@ class FromEtcd370Test(NodesTest):
                 for release in ("3.7.0", "3.7.1")}
 
     def test_an_upgrade_and_the_migration(self):
-        self.assertIn("first upgrade it to 3.7.1", self.nodes[0].run("migrate")[1])
+        check = self.below("Migrate to etcdd")[1]
+        self.assertIn("first upgrade it to 3.7.1", self.nodes[0].run(check.text)[1])
+        self.assertEqual(self.nodes[0].do("etcdctl alarm list"), "")
         for node in self.nodes:
-            self.follow(self.below("Upgrade etcd first"), node)
-        steps = self.below("Migrate to etcdd")
-        for step in steps:
-            step.printed = [line.replace("3.6.4", "3.7.1") for line in step.printed]
-        self.change_to_etcdd()
+            self.change_image(node, "registry.k8s.io/etcd:3.7.1-0")
+        self.change_to_etcdd("3.7.1")
 
 
 class KubernetesPageTest(NodesTest):
     not_run = {"make image": "image_test runs the image", "docker ": "needs a registry",
-               "- op: add": "tests/guests/kubernetes gives it to kubeadm",
-               **dict.fromkeys(("etcdctl alarm list", "crictl pull registry.", "edit_pod 's|/etcd:",
-                                "etcdctl endpoint status"), "FromEtcd370Test runs it")}
+               "- op: add": "tests/guests/kubernetes gives it to kubeadm"}
     etcd_release = "3.6.4"
 
     def etcd_images(self):
@@ -116,17 +110,13 @@ class KubernetesPageTest(NodesTest):
 
     def test_there_and_back_member_by_member(self):
         self.change_to_etcdd()
-        self.follow(self.below("Tell kubeadm")[1:], self.nodes[0])
-        self.nodes[0].do("ln -s /run/registry/$image{,.1} && image=$image.1")
-        self.follow(self.below("Upgrade etcdd"), self.nodes[0])
-        replace = self.below("Replace a member")
-        self.follow(replace, self.nodes[0])
+        self.nodes[0].do(f"ln -s /run/registry/{self.image}{{,.1}}")
+        self.change_image(self.nodes[0], f"{self.image}.1")
+        self.replace_member(self.nodes[0])
         self.await_all("first", "etcdd")
         self.nodes[0].insist(f"etcdctl put {KEY} later")
-        self.follow(self.below("Roll back to etcd"), *self.nodes)
-        check, as_etcd = self.below("Member by member")
         for node in self.nodes:
-            self.follow([check, *replace[:3], as_etcd, *replace[3:]], node)
+            self.roll_back_member(node)
         self.await_all("later", "etcd")
 
     def await_archive(self):
@@ -134,61 +124,41 @@ class KubernetesPageTest(NodesTest):
         revision = json.loads(first.do(f"etcdctl get {KEY} -w json"))["header"]["revision"]
 
         def has_it():
-            code, output = first.run("in_image etcddutl backup list file://$archive -w json")
+            code, output = first.run(f"etcddutl backup list file://{ARCHIVE} -w json")
             return code == 0 and any(span["to"]["revision"] >= revision
                                      for one in json.loads(output)["timelines"]
                                      for span in one["restorable"])
         machine.until(f"the archive has revision {revision}", has_it)
         return revision
 
-    def restore(self, assignment=":", target=""):
-        steps = self.below("Restore")
-        first, others = steps[4:6]
-        self.follow(steps[:4], *self.nodes)
-        for node in self.nodes:
-            node.do(assignment)
-        said = self.nodes[0].do(f"{first.text} {target}")
-        self.assertIsNone(first.fault(0, said))
-        for node in self.nodes[1:]:
-            node.do(others.text.replace("FLAGS", re.search("other members with: (.*)", said)[1]))
-        first.used = others.used = True
-        self.follow(steps[6:], *self.nodes)
-
     def test_an_archive_an_undo_and_a_point_in_time(self):
         first = self.nodes[0]
         self.change_to_etcdd()
-        *edit, listing = self.below("Keep an archive")
         shared = tempfile.mkdtemp(dir=machine.scratch())
         for node in self.nodes:
-            node.do(f"mkdir $archive && mount -n --bind {shared} $archive")
-            self.follow(edit, node)
-            self.await_all("first")
+            node.do(f"mkdir {ARCHIVE} && mount -n --bind {shared} {ARCHIVE}")
+        self.add_archive(*self.nodes)
+        self.await_all("first")
         pod = yaml.safe_load(first.do("cat manifests/etcd.yaml"))["spec"]
-        mount, volume = pod["containers"][0]["volumeMounts"][0], pod["volumes"][0]
+        mount, volume = pod["containers"][0]["volumeMounts"][-1], pod["volumes"][-1]
         self.assertEqual((mount["name"], mount["mountPath"]),
                          (volume["name"], volume["hostPath"]["path"]))
         self.assertIn(f"--backup-url=file://{mount['mountPath']}", pod["containers"][0]["command"])
         self.await_archive()
-        self.follow(listing, first)
 
         shop = registry.Object("namespaces/shop", form="json")
-        # Not from the image: the stand-in of ctr takes a key with slashes for a file.
-        ctl = "command etcdctl --cacert $pki/ca.crt --cert $pki/peer.crt --key $pki/peer.key"
         for terminating in False, True:
-            first.insist(f"{ctl} put {shop.key.decode()} '{shop.value(terminating).decode()}'")
-        first.insist(f"{ctl} del {shop.key.decode()}")
+            first.insist(f"etcdctl put {shop.key.decode()} '{shop.value(terminating).decode()}'")
+        first.insist(f"etcdctl del {shop.key.decode()}")
         first.insist(f"etcdctl compact {self.await_archive()}")
-        steps = self.below("Undo the deletion of a namespace")
-        self.follow(steps[:2], *self.nodes)
-        self.follow(steps[2:-1], first)
-        self.follow(steps[-1], *self.nodes)
-        self.assertIn(shop.value().decode(), first.do(f"{ctl} get {shop.key.decode()}"))
+        self.undo_namespace(*self.nodes)
+        self.assertIn(shop.value().decode(), first.do(f"etcdctl get {shop.key.decode()}"))
 
         self.await_archive()
         time = datetime.datetime.now(datetime.timezone.utc).isoformat()
         first.insist(f"etcdctl put {KEY} later")
         self.await_archive()
-        self.restore("backup=file://$archive", f"--time {time}")
+        self.restore(*self.nodes, time=time)
         self.await_all("first", "etcdd")
 
     def test_final_change_restore_and_back_by_a_backup(self):
@@ -196,14 +166,10 @@ class KubernetesPageTest(NodesTest):
         self.change_to_etcdd()
         self.follow([*self.below("Finish the migration"), *self.below("Back up")], first)
         for node in self.nodes[1:]:
-            shutil.copy(first.path("/var/lib/etcd-backup.db"), node.path("/var/lib"))
-        restore = self.below("Restore")
-        self.follow(self.below("Roll back to etcd"), *self.nodes)
-        with_etcd = [*restore[:4], *self.below("With a snapshot"), *restore[6:]]
-        for run_steps, runs in ((self.restore, "etcdd"),
-                                (lambda: self.follow(with_etcd, *self.nodes), "etcd")):
+            shutil.copy(first.path(SNAPSHOT), node.path("/var/lib"))
+        for restore, runs in (self.restore, "etcdd"), (self.restore_as_etcd, "etcd"):
             first.insist(f"etcdctl put {KEY} later")
-            run_steps()
+            restore(*self.nodes)
             self.await_all("first", runs)
             self.assertRegex(first.do(f"etcdctl get {KEY} -w json"), r'"revision":[12]\d{9},')
             machine.until("all pods", lambda: len(first.do("crictl ps -q --name .").split()) == 4)

@@ -8,6 +8,7 @@ import guest
 import guest_image
 import image
 import kube
+import tarball
 
 PACKAGES = "containerd", "runc", "containernetworking-plugins"
 PROGRAMS = "kubelet", "kubeadm", "crictl"
@@ -35,7 +36,9 @@ containerd.runtimes.runc.options.SystemdCgroup = true
     "/etc/cni/net.d/pods.conflist": json.dumps({"cniVersion": "1.0.0", "name": "pods", "plugins": [
         {"type": "ptp",
          "ipam": {"type": "host-local", "subnet": _PODS, "routes": [{"dst": "0.0.0.0/0"}]}}]}),
-    "/etc/systemd/system/kubelet.service": """[Service]
+    "/etc/systemd/system/kubelet.service": """[Unit]
+StartLimitIntervalSec=0
+[Service]
 EnvironmentFile=/etc/default/kubelet
 ExecStart=/usr/local/bin/kubelet --config /var/lib/kubelet/config.yaml $FLAGS \\
   --housekeeping-interval 1m
@@ -43,7 +46,7 @@ ExecStart=/usr/local/bin/kubelet --config /var/lib/kubelet/config.yaml $FLAGS \\
 
 
 class Node(guest.Guest):
-    """cp1. Its shell keeps variables, functions and the directory from one command to the next."""
+    """cp1. Its shell keeps variables and the directory from one command to the next."""
 
     def __init__(self):
         super().__init__("cp1", guest_image.build(PACKAGES), memory_mib=4096)
@@ -54,14 +57,16 @@ class Node(guest.Guest):
         programs.mkdir()
         for name in PROGRAMS:
             shutil.copy(kube.program(name), programs)
+        image.run("tar", "-xzf", tarball.path(), "-C", programs, "--strip-components=1",
+                  "--wildcards", "--no-wildcards-match-slash", "*/etcddutl", "*/etcdctl")
         image.run("mke2fs", "-t", "ext4", "-d", programs, self.folder / "raw", "1G")
         image.run("qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", "raw", "vdb",
                   cwd=self.folder)
         super().power_on()
 
     def _words(self, command):
-        save = ("{ for v in $(compgen -v -X '[!a-z]*'); do declare -p $v; done; declare -f; "
-                "umask -p; echo cd $PWD; } >~/.shell")
+        save = ("{ for v in $(compgen -v -X '[!a-z]*') ${!ETCD*}; do declare -p $v; done; "
+                "echo cd $PWD; } >~/.shell")
         return super()._words(f"save() {{ {save}; }}; trap save EXIT\n"
                               f"[ ! -e .shell ] || . ./.shell\n{command}")
 

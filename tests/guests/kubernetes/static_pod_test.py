@@ -14,9 +14,9 @@ import member
 import node
 import node_case
 from manual import machine, reader
+from manual.kubeadm_steps import ARCHIVE, ETCD_IMAGE, OTHER_PODS, KubeadmSteps
 from node_case import until
 
-ETCD_IMAGE = "registry.k8s.io/etcd:3.6.4-0"
 PATCHES = "/etc/kubernetes/patches"
 SHOP = "/api/v1/namespaces/shop"
 
@@ -25,7 +25,7 @@ def etcd_programs():
     return {name: reader.built("3.6.4", name) for name in ("etcd", "etcdutl")}
 
 
-class StaticPodTest(node_case.NodeTest):
+class StaticPodTest(KubeadmSteps, node_case.NodeTest):
     page = "docs/kubernetes.md"
 
     def setUp(self):
@@ -57,8 +57,7 @@ class StaticPodTest(node_case.NodeTest):
             for phase in ("certs etcd-server", "certs etcd-peer", "certs etcd-healthcheck-client",
                           "etcd local"):
                 m.do(f"kubeadm init phase {phase} --config /etc/kubeadm.yaml")
-            self.follow(self.below("Prepare a shell on each node"), m)
-            m.do(f"name={m.name} ip={m.ip} peers={peers}")
+            self.prepare_node(m, is_alone=len(nodes) == 1)
         for m in nodes[1:]:
             m.start("kubelet")
         self.node.start_kubelet()
@@ -84,10 +83,10 @@ class StaticPodTest(node_case.NodeTest):
 
 class ThreeNodesTest(StaticPodTest):
     def imitated_node(self, name):
-        m = machine.Machine(name, {"kubeadm": kube.program("kubeadm")})
+        m = machine.Machine(name, {"kubeadm": kube.program("kubeadm"), "etcdctl": reader.etcdctl(),
+                                   "etcddutl": backup_case.utl_binary()})
         self.addCleanup(m.switch_off)
-        ours = {"etcd": member.etcdd_binary(), "etcddutl": backup_case.utl_binary(),
-                "etcdctl": reader.etcdctl()}
+        ours = {"etcd": member.etcdd_binary()}
         for tag, programs in (ETCD_IMAGE, etcd_programs()), (self.image, ours):
             for program, path in programs.items():
                 m.install(f"/run/registry/{tag}/{program}", path)
@@ -97,16 +96,13 @@ class ThreeNodesTest(StaticPodTest):
         nodes = [self.node, self.imitated_node("cp2"), self.imitated_node("cp3")]
         self.install_etcd(nodes)
         for m in nodes:
-            self.follow(self.below("Migrate to etcdd"), m)
+            self.migrate_node(m)
         self.assert_serves("etcdd", "first")
         self.etcdctl("put", "key", "later")
-        replace = self.below("Replace a member")
-        self.follow(replace, self.node)
+        self.replace_member(self.node)
         self.assert_serves("etcdd", "later")
-        check, as_etcd = self.below("Member by member")
         for m in nodes:
-            self.follow([*self.below("Roll back to etcd"), check, *replace[:3], as_etcd,
-                         *replace[3:]], m)
+            self.roll_back_member(m)
         self.assert_serves("etcd", "later")
 
 
@@ -138,7 +134,7 @@ class SingleNodeTest(StaticPodTest):
         revision = self.revision()
 
         def has_it():
-            listed = self.node.insist("in_image etcddutl backup list file://$archive -w json")
+            listed = self.node.insist(f"etcddutl backup list file://{ARCHIVE} -w json")
             return any(span["to"]["revision"] >= revision
                        for one in json.loads(listed)["timelines"] for span in one["restorable"])
         until(f"revision {revision} in the archive", has_it)
@@ -146,16 +142,15 @@ class SingleNodeTest(StaticPodTest):
 
     def migrate(self):
         self.install_etcd([self.node])
-        steps = self.below("Migrate to etcdd")
-        steps[0].printed = ["1 of 1 ..."]
-        steps[-1].printed = ["cp1 ... etcdd, as etcd 3.7.1"]
-        self.follow([*self.below("Back up"), *steps, *self.below("Tell kubeadm")[1:],
-                     *self.below("Finish the migration")[1:]], self.node)
+        self.below("Migrate to etcdd")[1].printed = ["1 of 1 ..."]
+        self.follow(self.below("Back up"), self.node)
+        self.migrate_node(self.node, "3.7.1")
+        self.follow(self.below("Finish the migration")[1:], self.node)
         self.assert_serves("etcdd", "first")
 
     def keep_an_archive(self):
-        self.node.do("mkdir $archive /srv/share && mount --bind /srv/share $archive")
-        self.follow(self.below("Keep an archive"), self.node)
+        self.node.do(f"mkdir {ARCHIVE} /srv/share && mount --bind /srv/share {ARCHIVE}")
+        self.add_archive(self.node)
 
     def start_control_plane(self):
         self.plane = self.control_plane(f"https://{self.node.ip}:2379")
@@ -163,7 +158,7 @@ class SingleNodeTest(StaticPodTest):
         local = yaml.safe_load(self.below("Tell kubeadm")[0].text)["etcd"]["local"]
         self.configure_kubeadm(self.node, local)
         # kubeadm and the page need these pods. Their programs run on the host.
-        for name in "kube-apiserver", "kube-controller-manager", "kube-scheduler":
+        for name in OTHER_PODS:
             self.node.write(f"{PATCHES}/{name}+merge.json", json.dumps({"spec": {
                 "containers": [{"name": name, "image": node.PAUSE_IMAGE}], "volumes": None}}))
         self.node.start_kubelet(self.plane)
@@ -184,10 +179,10 @@ class SingleNodeTest(StaticPodTest):
 
     def upgrade_etcdd(self):
         """The new pod starts before the archive is mounted, as it may at boot."""
-        self.node.do(f"image={self.image}.1; umount --lazy $archive")
-        self.follow(self.below("Upgrade etcdd"), self.node)
+        self.node.do(f"umount --lazy {ARCHIVE}")
+        self.change_image(self.node, f"{self.image}.1")
         self.await_ready_pod(f"{self.image}.1")
-        self.node.do("mount --bind /srv/share $archive")
+        self.node.do(f"mount --bind /srv/share {ARCHIVE}")
 
     def undo(self):
         self.plane.launch_controllers("namespace")
@@ -198,7 +193,7 @@ class SingleNodeTest(StaticPodTest):
         self.await_status(SHOP, 404)
         self.plane.stop_controllers()
         self.etcdctl("compact", str(self.await_archive()))
-        self.follow(self.below("Undo the deletion of a namespace"), self.node)
+        self.undo_namespace(self.node)
         self.assertEqual(self.plane.call("GET", f"{SHOP}/secrets/it")["data"], secret["data"])
 
     def restore_a_point_in_time(self):
@@ -206,24 +201,18 @@ class SingleNodeTest(StaticPodTest):
         self.plane.call("DELETE", f"{SHOP}/secrets/it")
         self.await_archive()
         self.plane.stop()
-        restore = self.below("Restore")
-        self.follow(restore[:4], self.node)
-        self.node.do(f"backup=file://$archive; {restore[4].text} --time $time")
-        self.follow(restore[6:], self.node)
+        self.restore(self.node, time="$time")
         self.start_api_server()
         self.plane.call("GET", f"{SHOP}/secrets/it")
         self.plane.stop()
 
     def restore_snapshots(self):
         """No API server runs. So the second restore meets a kubelet that has never reached one."""
-        restore = [step for step in self.below("Restore") if "FLAGS" not in step.text]  # one node
-        with_etcd = [*self.below("Roll back to etcd"), *restore[:4],
-                     *self.below("With a snapshot"), *restore[5:]]
         self.follow(self.below("Back up"), self.node)
         saved = self.revision()
-        for steps, program in (restore, "etcdd"), (with_etcd, "etcd"):
+        for restore, program in (self.restore, "etcdd"), (self.restore_as_etcd, "etcd"):
             self.etcdctl("put", "key", "later")
-            self.follow(steps, self.node)
+            restore(self.node)
             self.assert_serves(program, "first")
             self.assertGreater(self.revision(), saved + 10**8)
 

@@ -86,7 +86,8 @@ def crictl(verb, *words):
         _pull(*words)
         return
     if verb == "stop":
-        return  # this kubelet stops every pod that has no manifest
+        print(words[-1])  # only the ID: this kubelet stops every pod that has no manifest
+        return
     assert (verb, *words[:-1]) == ("ps", "-q", "--name")
     for name, pid in json.loads(_RUNNING.read_text()).items():
         if re.search(words[-1], name):

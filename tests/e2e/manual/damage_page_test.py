@@ -62,6 +62,7 @@ class DamagePageTest(reader.PageTest):
         m3.do(f"systemctl stop etcdd && etcddutl set-aside {SETTINGS} && systemctl start etcdd")
         desk.insist("etcdctl member list | grep ', started, m3,.*false'")
         desk.insist("etcdctl alarm disarm")
+        desk.insist("etcdctl put after alarm")
         self.assert_all_data(desk, [m3])
 
     def salvage_and_restore(self, damage, count):

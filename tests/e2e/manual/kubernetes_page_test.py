@@ -33,6 +33,7 @@ class NodesTest(KubeadmSteps, reader.PageTest):
             for name in "server", "peer", "healthcheck-client":
                 authority.issue(name, f"IP:127.0.0.1,IP:{node.ip}")
             shutil.copytree(authority.folder, node.path("/etc/kubernetes/pki/etcd"))
+            node.do("sed -i /^etcdd:/d /etc/passwd /etc/group")  # a node has no package
             self.fill_registry(node)
             self.write_manifests(node, self.etcd_image, self.nodes)
             node.start("kubelet")

@@ -80,8 +80,7 @@ class MembershipPageTest(reader.PageTest):
         m3.do("systemctl stop etcdd && etcddutl set-aside --env-file /etc/default/etcdd")
         m3.insist(f"etcdctl member remove {old_id}")
         m3.insist("etcdctl member add m3 --learner --peer-urls=http://10.0.0.3:2380 >added")
-        # Unlike systemd, its stand-in would keep the quotes.
-        m3.do("grep ^ETCD_ added | tr -d '\"' >>/etc/default/etcdd && systemctl start etcdd")
+        m3.do("grep ^ETCD_ added >>/etc/default/etcdd && systemctl start etcdd")
         m3.insist(f"etcdctl member promote {m3.do('cat added').split()[1]}")
         self.assert_value(m3, "greeting", "hello", "m3:2379")
 

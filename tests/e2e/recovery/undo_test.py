@@ -231,6 +231,19 @@ class ArchiveTest(UndoCase):
                              ("archive", revision, 200))
             self.assertEqual(pairs(client), then)
 
+    def test_temporary_files_go_to_the_scratch_dir(self):
+        client = self.client(server := self.archiving())
+        flags = "--revision", fill(client, 4), "--from", self.url, "--yes", "--scratch-dir"
+        then = pairs(client)
+        self.shipped(client)
+        wipe(client)
+        client.compact(revision_of(client))
+        folder = self.path("spare")
+        self.assertIn("Name another --scratch-dir", self.undo(server, *flags, folder, code=1))
+        os.mkdir(folder)
+        self.undo(server, *flags, folder, variables={"TMPDIR": self.path("absent")})
+        self.assertEqual((pairs(client), os.listdir(folder)), (then, []))
+
     def test_a_time_behind_an_archive_that_lacks_writes_is_refused(self):
         client = self.client(server := self.archiving())
         fill(client, 4)

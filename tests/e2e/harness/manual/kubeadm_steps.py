@@ -71,7 +71,7 @@ class KubeadmSteps:
         _edit_copy(node, edit)
         node.insist(f'old=$({_text(old_id)}\n) && [ -n "$old" ]')
         self.follow([install], node)
-        node.insist(f'new=$({_text(new_id)}\n) && [ -n "$new" ] && [[ $new != *$old* ]]')
+        node.insist(f'new=$({_text(new_id)}\n) && [ -n "$new" ] && ! grep -x "$old" <<<"$new"')
         self.follow([health], node)
 
     def change_image(self, node, image):

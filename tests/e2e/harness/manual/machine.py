@@ -18,7 +18,7 @@ import member
 
 _HERE = pathlib.Path(__file__).resolve().parent
 _SCRATCH = "ETCDD_MANUAL_SCRATCH"
-_STAND_INS = {"system.sh": ("systemctl", "journalctl", "apt", "apt-get", "ssh", "scp", "make"),
+_STAND_INS = {"system.sh": ("systemctl", "journalctl", "apt-get", "ssh", "scp", "make"),
               "kubernetes.py": ("kubelet", "crictl", "ctr")}
 _ADDRESSES = {"desk": "10.0.0.100", **{f"{kind}{number}": f"10.0.0.{number}"
                                        for kind in ("m", "cp") for number in range(1, 5)}}

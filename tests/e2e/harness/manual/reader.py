@@ -16,7 +16,7 @@ from manual import machine, page
 
 _SERVER = re.compile(r"(?:^|; |^(?:ETCD_\w+=\S+ )+)etcdd?(?: (?!--version)|$)|^make (run|cluster)")
 _ONLY_LOOKS = re.compile(r"endpoint (health|status)|member list$|alarm list|^curl |^journalctl "
-                         r"|^(etcddutl )?migrate(?!.*--(run|finish))|^etcddutl backup list"
+                         r"|^etcddutl migrate(?!.*--(run|finish))|^etcddutl backup list"
                          r"|^etcddutl doctor$|^etcdctl member list +#|^systemctl status ")
 # Within five seconds of the last change; before the member that is asked has heard of it; before a
 # learner has caught up; a doubt of migrate-cluster that passes.

@@ -96,15 +96,6 @@ def journalctl(*words):
     print(*(text for _, text in lines), sep="\n")
 
 
-def apt(verb, package):
-    """The package holds the program under test. An older one is mounted over that."""
-    assert verb == "install" and os.path.isfile(package)
-    program = "/usr/local/bin/etcdd"
-    if pathlib.Path("/proc/self/mountinfo").read_text("utf-8").count(f" {program} ") > 1:
-        subprocess.run(["umount", "-n", "--lazy", program], check=True)
-    systemctl("restart", "etcdd")
-
-
 def apt_get(*words):
     """A first installation, on a machine that has its settings already, or an upgrade."""
     *options, package = (word for word in words if word != "--allow-downgrades")
@@ -112,7 +103,11 @@ def apt_get(*words):
     assert "/" in package and os.path.isfile(package)
     Service("etcdd").journal.touch()
     if "--allow-downgrades" in words:
-        apt("install", package)
+        # The package holds the program under test. An older one is mounted over that.
+        program = "/usr/local/bin/etcdd"
+        if pathlib.Path("/proc/self/mountinfo").read_text("utf-8").count(f" {program} ") > 1:
+            subprocess.run(["umount", "-n", "--lazy", program], check=True)
+        systemctl("restart", "etcdd")
 
 
 def make(target):

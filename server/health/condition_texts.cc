@@ -71,7 +71,8 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"member_waits", kCritical,
        "The member serves no clients: it waits for its peers, or converts, restores or repairs "
        "data. It may also wait for free disk space.",
-       "Do what the detail says. Otherwise it goes on by itself (docs/auto-membership.md)."},
+       "Do what the detail says. Otherwise it goes on by itself (docs/auto-membership.md). If most "
+       "members are corrupt, they cannot repair each other: see docs/damage.md."},
       {"no_quorum", kCritical,
        "Too few voters answer: the cluster is down, or this member is cut off.",
        "Bring the others back; that loses no write. A member that says it is empty has lost its "

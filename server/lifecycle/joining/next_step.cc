@@ -34,7 +34,9 @@ std::string HowToAdd(const Config& config) {
 std::string Problems(const View& view) {
   std::vector<std::string> texts;
   for (const Peer& peer : view.peers) {
-    const std::string text(peer.refusal.ok() ? peer.problem : peer.refusal.message());
+    // A waiting peer refuses with its own reason, which quotes this member's. `problem` omits that.
+    const bool waits = !peer.problem.empty() && absl::IsUnavailable(peer.refusal);
+    const std::string text(peer.refusal.ok() || waits ? peer.problem : peer.refusal.message());
     if (text.empty() || peer.empty_id != 0) continue;
     texts.push_back(absl::StrCat(absl::StrJoin(peer.urls, ","), ": ", text));
   }

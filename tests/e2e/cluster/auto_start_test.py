@@ -188,6 +188,18 @@ class ProbesTest(AutoCase):
     def test_a_member_without_auto_is_alive_while_it_repairs_its_log(self):
         self.assert_alive_during_repair(damage_log, "repairs its log", "new")
 
+    def test_members_that_all_repair_do_not_quote_each_other_s_reasons(self):
+        members = self.planned(3)
+        self.found(members)
+        for m in members * 4:
+            self.ask(m, lambda client: client.put(b"k", b"v"))
+        for m in members:
+            m.terminate()
+            damage_log(m)
+        launch(*members)
+        for m in members:
+            self.assert_waits(m, "it repairs its log; ", url_of(m))
+
 
 class RefusalsTest(AutoCase):
     def assert_refused(self, text, *args, **variables):

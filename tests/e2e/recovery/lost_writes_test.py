@@ -200,6 +200,16 @@ class DirectoryTest(LostCase):
         self.check_put_back(*self.source)
         self.assertEqual(files_in(self.old.data_dir), before)
 
+    def test_data_that_is_set_aside_is_named(self):
+        self.branch(*BUMP)
+        self.new.terminate()
+        aside = os.path.join(self.old.data_dir, "member.replaced.2")
+        os.rename(os.path.join(self.old.data_dir, "member"), aside)
+        shutil.copytree(self.new.data_dir, self.old.data_dir, dirs_exist_ok=True)
+        self.new.start()
+        self.assertIn(f"{aside} was not read", self.lost(*self.source))
+        self.assertEqual(self.actions("--old-data-dir", aside)["created"], "create")
+
     def test_without_a_bump_and_with_wrong_flags(self):
         write_new(self.branch())
         self.assertIn("they differ at", self.lost(*self.source, "--put-back", "--branch-revision",

@@ -9,7 +9,9 @@
 #include "cmd/etcddutl/undo/lost/stopped_member.h"
 #include "server/backup/archive/expiry.h"
 #include "server/backup/replay/rebuild.h"
+#include "server/base/file_system.h"
 #include "server/base/status_macros.h"
+#include "server/config/file_names.h"
 
 namespace etcdd::undo {
 namespace {
@@ -95,6 +97,14 @@ absl::StatusOr<OldIdentity> LoadDirectory(const LostWritesFlags& flags,
         "the old member's WAL does not say whether the writes after revision ",
         member.committed_revision,
         " were committed. They are included, because they may have been acknowledged"));
+  }
+  for (const std::string& name :
+       place.fs->List(flags.old_data_dir).value_or(std::vector<std::string>())) {
+    if (!name.starts_with(server::kReplacedMemberPrefix)) continue;
+    old.warnings.push_back(absl::StrCat(
+        base::JoinPath(flags.old_data_dir, name),
+        " was not read. If this member has joined the new cluster, the lost writes are there: "
+        "give that path as --old-data-dir"));
   }
   const archive::Timeline* const archived =
       member.timeline.has_value() ? opened.catalog.Find(*member.timeline) : nullptr;

@@ -186,15 +186,19 @@ class BackupPageTest(reader.PageTest):
         self.follow(look, m1)
         self.follow(stop, desk)
         m1.do("install -d -m 700 -o etcdd /mnt/backups/new && mv backup.db whole.db")
-        change_settings(desk, "ETCD_BACKUP_URL=file:///mnt/backups/new\n")
         self.follow(export, desk)
         self.assertIn("revision 3", m1.do("etcddutl check backup.db"))
 
         m1.do("head -c 9000 whole.db >backup.db")
         self.assert_fails_and_starts_nothing(first, m1, "backup.db")
         m1.do("mv whole.db backup.db")
+        for command in first, others:
+            command.text, start = command.text.split(" && ")
         self.restore_first_member(first, others, m1)
         self.follow(others, m2, m3)
+        change_settings(desk, "ETCD_BACKUP_URL=file:///mnt/backups/new\n")
+        for m in m1, m2, m3:
+            m.do(start)
         self.follow(health, desk)
         self.assert_restored(desk)
         await_archive(m1, BUMPED)

@@ -24,7 +24,7 @@ class Request:
     def __init__(self, name, body, who=ROOT, only_etcdd=False):
         self.name = name
         self.body = body
-        # Whether etcd permits these to others is a matter of chance (docs/reference/compatibility.md).
+        # Whether etcd permits these to others is a matter of chance (compatibility.md).
         self.who = ROOT if _has_inverted_range(body) else who
         self.only_etcdd = only_etcdd
 
@@ -82,7 +82,7 @@ class Source:
         self.store = generator.Store()
         self._shapes = shapes.Shapes(rng, self.store)
         self._accounts = auth_differential.Generator(rng)
-        # With both types 3.5 forgets one (docs/reference/compatibility.md, "Mixed clusters").
+        # With both types 3.5 forgets one (compatibility.md, "Mixed clusters").
         minor, patch = release.rsplit(".", 1)
         self._alarms_together = minor != "3.5"
         self._alarms_let_all_pass = minor == "3.5" and int(patch) < 36
@@ -121,7 +121,7 @@ class Source:
         if isinstance(body, rpc.CompactionRequest):
             store.compacted = body.revision
         elif isinstance(body, rpc.TxnRequest) and _deletes_to_the_end(body):
-            # It may have put a deleted key again, which etcd loses (docs/reference/compatibility.md).
+            # It may have put a deleted key again, which etcd loses (compatibility.md).
             self._fatal_to_compact.add(header.revision)
         elif isinstance(body, rpc.LeaseGrantRequest):
             store.leases.add(reply.ID)

@@ -18,7 +18,7 @@ from wire import rpc
 _CLIENTS = 4
 _USERS = ["u0", "u1", "u2"]
 _ROLES = ["r0", "r1", "r2"]
-# One range from each key, and none that is inverted: docs/reference/compatibility.md has the reasons.
+# One range from each key, and none that is inverted: compatibility.md has the reasons.
 _RANGES = [(b"\0", b"\0"), (b"a", b"b"), (b"b", b"\0"), (b"b/", b"b0"), (b"k", b"l"), (b"k1", b"")]
 _LOG_IN_AGAIN = ("invalid auth token", "revision of auth store is old", "user name is empty")
 _WRITES = ("Put", "DeleteRange", "Txn")
@@ -88,7 +88,7 @@ class Load:
             for m, status in zip(self.members, ids):
                 if status.leader == status.header.member_id:
                     self._as_root(m, "MoveLeader", targetID=target)
-            # At a put: etcd can lose a key at the revision of a Txn (docs/reference/compatibility.md).
+            # At a put: etcd can lose a key at the revision of a Txn (compatibility.md).
             m = self._random.choice(self.members)
             revision = self._as_root(m, "Put", key=b"compared").header.revision
             self._as_root(m, "Compact", revision=revision, physical=True)

@@ -4,7 +4,7 @@
     tests/bench/console.py --screenshots DIRECTORY    # every view, light, dark and narrow
     tests/bench/console.py --keys 1000000             # how long each view takes; its cost in CPU
 
-docs/console.png shows this data in a cluster with `auto`, a peer secret and a backup in S3.
+docs/console.png shows this data in a cluster with `auto` and a backup on another file system.
 """
 
 import argparse

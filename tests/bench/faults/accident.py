@@ -10,6 +10,7 @@ class Accident:
 
     roles = (LEADER, FOLLOWER)  # of the victim, when the accident begins
     breaks_one_member = True    # so the goal for a Go client with all endpoints applies
+    seconds = (2, 40)           # the shortest and the longest duration that `verify` allows
     peer_scheme = "http"
 
     def __init__(self, scene):

@@ -1,5 +1,6 @@
-"""etcd's Go client with all endpoints leaves a broken member, and no watch ends or misses an event
-unless it requires a leader. `Run.check` in one_run.py has the steps."""
+"""etcd's Go client with all endpoints leaves a broken member, no watch ends or misses an event
+unless it requires a leader, and no write is applied twice. `Run.check` in one_run.py has the
+steps."""
 
 import concurrent.futures
 import shutil

@@ -2,7 +2,8 @@
 """Runs the same clients through the same accidents on etcd and etcdd, and prints the table.
 
 It needs root. It reuses the saved runs of the same binary, and makes those that are missing or
-whose set-up has failed. The exit code is 1 if a cell is worse than etcd's, or a set-up fails.
+whose set-up has failed. The exit code is 1 if a write took effect twice or vanished, if a cell is
+worse than etcd's, or if a set-up fails.
 """
 
 import argparse
@@ -22,23 +23,25 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 sys.path += [str(ROOT / "tests/e2e/harness"), str(ROOT / "tests/ecosystem")]
 
-import fault_table     # noqa: E402
-import isolated        # noqa: E402
-import patroni_client  # noqa: E402
-from rows import ACCIDENTS, ROWS  # noqa: E402
+import fault_table         # noqa: E402
+import isolated            # noqa: E402
+import kube                # noqa: E402
+import kubernetes_clients  # noqa: E402
+import patroni_client      # noqa: E402
+from rows import ACCIDENTS, KUBERNETES_ROWS, ROWS  # noqa: E402
 
 # A start takes the most CPU, so the starts are spread over the length of a run.
 RUN_SECONDS = 36
 
 
 class Server:
-    """A binary, and its saved runs by row."""
+    """A binary, and its saved runs by row and seed."""
 
     def __init__(self, text, folder):
         self.name, _, self.program = text.partition("=")
         self._path = folder / f"{self.name}.json"
-        self._saved = json.loads(self._path.read_text()) if self._path.exists() else {"rows": {}}
-        self.rows = self._saved["rows"]
+        self._saved = json.loads(self._path.read_text()) if self._path.exists() else {}
+        self.rows = self._saved.setdefault("runs", {})
 
     def copy_program(self, scratch):
         """A build may replace the original meanwhile. The runs of another binary are dropped."""
@@ -48,8 +51,8 @@ class Server:
             self._saved["sha256"] = digest
             self.rows.clear()
 
-    def add(self, row, result):
-        self.rows[row].append(result)
+    def add(self, row, seed, result):
+        self.rows.setdefault(row, {})[seed] = result
         new = self._path.with_suffix(".new")
         new.write_text(json.dumps(self._saved))
         new.replace(self._path)
@@ -70,52 +73,69 @@ def parse_options():
     parser.add_argument("servers", nargs="*", metavar="NAME[=PROGRAM]",
                         help="a name alone shows its saved runs, and `etcd` is the reference "
                              "(default: etcd 3.7 and the release build)")
-    parser.add_argument("--accidents", type=selected_rows, default="*",
-                        help="for example kill,partition*,full-disk/leader (default: all)")
-    parser.add_argument("--runs", type=int, default=3, help="of each row (default: 3)")
-    parser.add_argument("--at-once", type=int, default=8, help="clusters (default: 8)")
+    parser.add_argument("--accidents", type=selected_rows,
+                        help="for example kill,partition*,full-disk/leader "
+                             "(default: all; with --kubernetes, six rows)")
+    parser.add_argument("--kubernetes", action="store_true",
+                        help="the clients are real API servers and controller managers")
+    parser.add_argument("--runs", type=int, default=3,
+                        help="of each row, with the seeds from 1 on (default: 3)")
+    parser.add_argument("--at-once", type=int, help="clusters (default: 8; with --kubernetes, 2)")
     parser.add_argument("--results", type=Path, default=ROOT / "build/faults",
                         help="the folder for NAME.json and the logs (default: build/faults)")
     parser.add_argument("--again", action="store_true", help="drop the saved runs of these rows")
     parser.add_argument("--list", action="store_true", help="describe the accidents")
     options = parser.parse_args()
+    if options.kubernetes:
+        options.results /= "kubernetes"
+    if options.at_once is None:
+        options.at_once = 2 if options.kubernetes else 8
+    options.accidents = options.accidents or (KUBERNETES_ROWS if options.kubernetes else list(ROWS))
+    options.seeds = [str(seed) for seed in range(1, options.runs + 1)]  # keys in JSON
     if min(options.runs, options.at_once) < 1:
         parser.error("--runs and --at-once must be at least 1")
     return options
 
 
+def prepare_clients(options, scratch):
+    """Returns the part of a job that says which clients run."""
+    if options.kubernetes:
+        return {"mode": "measure_kubernetes",
+                "kubernetes": {name: kube.program(name) for name in kubernetes_clients.PROGRAMS}}
+    os.chmod(scratch, 0o755)  # for the user postgres
+    patroni_client.make_template(f"{scratch}/postgres")
+    return {"mode": "measure", "clients": isolated.build("clients"),
+            "balancer": isolated.build("balancer"), "template": f"{scratch}/postgres"}
+
+
 def run_missing(servers, options, scratch):
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    os.chmod(scratch, 0o755)  # for the user postgres
     for server in servers:
         server.copy_program(scratch)
-        for row in options.accidents:
-            server.rows[row] = [run for run in server.rows.get(row, [])
-                                if "counts" in run and not options.again]
-    tools = {"clients": isolated.build("clients"), "balancer": isolated.build("balancer"),
-             "template": f"{scratch}/postgres"}
-    patroni_client.make_template(tools["template"])
+        for row in options.accidents if options.again else ():
+            server.rows.pop(row, None)
+    clients = prepare_clients(options, scratch)
     os.nice(-10)  # other work on the machine must not delay the members
     starting, interrupted = threading.Lock(), threading.Event()
 
-    def run(server, row):
+    def run(server, row, seed):
         with starting:
             if interrupted.wait(max(1, min(RUN_SECONDS / options.at_once, 5))):
                 return None
             logs = options.results.resolve() / server.name / row / time.strftime("%m%d-%H%M%S")
-        result = isolated.run(logs, mode="measure", row=row, program=server.program, **tools)
-        return server, row, {**result, "logs": str(logs)}
+        result = isolated.run(logs, row=row, seed=int(seed), program=server.program, **clients)
+        return server, row, seed, {**result, "logs": str(logs)}
 
     with concurrent.futures.ThreadPoolExecutor(options.at_once) as pool:
         try:
-            jobs = [pool.submit(run, server, row) for number in range(options.runs)
+            jobs = [pool.submit(run, server, row, seed) for seed in options.seeds
                     for row in options.accidents for server in servers
-                    if number >= len(server.rows[row])]
+                    if "counts" not in server.rows.get(row, {}).get(seed, {})]
             for done, job in enumerate(concurrent.futures.as_completed(jobs), 1):
-                server, row, result = job.result()
-                server.add(row, result)
-                print(f"{done}/{len(jobs)}", server.name, row, result.get("setup_failure", ""),
-                      file=sys.stderr)
+                server, row, seed, result = job.result()
+                server.add(row, seed, result)
+                print(f"{done}/{len(jobs)}", server.name, row, f"seed {seed}",
+                      result.get("setup_failure", ""), file=sys.stderr)
         finally:
             interrupted.set()
 
@@ -136,7 +156,8 @@ def main():
             return f"no such program: {missing[0]}"
         with tempfile.TemporaryDirectory(prefix="etcdd-faults-") as scratch:
             run_missing(to_run, options, scratch)
-    return 0 if fault_table.show({s.name: s.rows for s in servers}, options.accidents) else 1
+    results = {server.name: server.rows for server in servers}
+    return 0 if fault_table.show(results, options.accidents, options.seeds) else 1
 
 
 if __name__ == "__main__":

@@ -36,48 +36,82 @@ class _GrowingFile(Background):
                         os.posix_fallocate(file.fileno(), file.seek(0, os.SEEK_END), free)
 
 
-class FullDisk(Accident):
-    """Another file keeps taking all free space, and the cluster gets 600 kB of puts."""
-
+class _NoFreeSpace(Accident):
     flags = ()
 
     def configure(self):
         self.disk = os.path.join(self.victim.scratch, "disk")
-        require(small_disk.mount(self.disk, 256), "a tmpfs can be mounted")
+        require(small_disk.mount(self.disk, 512), "a tmpfs can be mounted")
         self.victim.data_dir = os.path.join(self.disk, "data")
         self.victim.args += self.flags
 
-    def fill(self):
+    def strike(self):
         self.ballast = self.scene.enterContext(_GrowingFile(self.disk))
         self.began = time.time()
 
-    def strike(self):
-        self.fill()
-        self.scene.write(60, 10_000)
-
     def verify(self):
-        until("the victim logs that its disk is full",
-              lambda: any(text in self.victim.log_text().lower()
-                          for text in ("no space left", "disk is full")))
+        until("the disk is full", lambda: shutil.disk_usage(self.disk).free == 0)
 
     def remove_cause(self):
         self.ballast.stop()
         os.remove(self.ballast.path)
 
 
+class FilledDisk(_NoFreeSpace):
+    """Another file keeps taking all free space. The cluster gets only the clients' small writes."""
+
+    def prepare(self):
+        # The clients' compaction frees these pages of etcd's file, as in a cluster that is in use.
+        until("the cluster takes writes", lambda: self.scene.write(100, 10_000))
+        self.scene.ask("DeleteRange", key=b"/bulk/", range_end=b"/bulk0")
+
+
+class FullDisk(_NoFreeSpace):
+    """The same without free pages in etcd's file, and the cluster gets 600 kB of puts."""
+
+    def strike(self):
+        super().strike()
+        self.scene.write(60, 10_000)
+
+
+class FullWal(_NoFreeSpace):
+    """The same, and 6 MB of puts exceed what is left of the preallocated WAL file."""
+
+    seconds = (6, 40)
+
+    def prepare(self):
+        # A file has 64 MB. The branch that does not run takes space in the log only.
+        unused = {"request_put": {"key": b"/unused", "value": os.urandom(1_000_000)}}
+        for _ in range(60):
+            self.scene.ask("Txn", failure=[unused])
+
+    def strike(self):
+        super().strike()
+        for _ in range(6):
+            self.scene.ask("Put", key=b"/bulk", value=os.urandom(1_000_000))
+        self.revision = self.scene.put_watched()
+
+    def verify(self):
+        super().verify()
+        with contextlib.suppress(grpc.RpcError):
+            require(call(self.victim, "Status", timeout=0.5).header.revision < self.revision,
+                    "the victim cannot store the puts")
+
+
 class FullDiskAtSnapshot(FullDisk):
-    """The same, and a raft snapshot is due at once."""
+    """The same as full-disk, and a raft snapshot is due at once."""
 
     flags = ("--snapshot-count=20",)
 
 
-class FullDiskElected(FullDisk):
+class FullDiskElected(_NoFreeSpace):
     """The disk fills, and three seconds later the leader is asked to hand over to the victim."""
 
     roles = (LEADER,)
+    seconds = (7, 40)
 
     def strike(self):
-        self.fill()
+        super().strike()
         time.sleep(3)
         for m in self.scene.others:
             with contextlib.suppress(grpc.RpcError):  # the leader may refuse
@@ -137,6 +171,8 @@ def slow_syncs(milliseconds):
 class CorruptWal(Accident):
     """The victim is killed, and starts with changed bytes in the middle of its WAL."""
 
+    seconds = (5, 40)  # the victim has given up, or has repaired itself
+
     def prepare(self):
         self.marker = os.urandom(64)
         self.scene.ask("Put", key=b"/marker", value=self.marker)
@@ -160,9 +196,9 @@ class CorruptWal(Accident):
         self.victim.launch()
 
     def verify(self):
-        require(any(text in self.victim.log_text()
-                    for text in ("is damaged", "crc mismatch", "invalid database")),
-                "the victim logs the corruption")
+        until("the victim logs the corruption", lambda: any(
+            text in self.victim.log_text()
+            for text in ("is damaged", "crc mismatch", "invalid database")))
 
     def remove_cause(self):
         if not self.victim.alive():  # one that runs has repaired itself
@@ -181,6 +217,7 @@ class LostData(Accident):
     """The victim is killed, and starts without its volume as an existing member."""
 
     roles = (FOLLOWER,)
+    seconds = (10, 40)  # the victim has given up
 
     def strike(self):
         self.victim.kill()

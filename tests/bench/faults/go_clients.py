@@ -9,9 +9,11 @@ from scene import until
 
 
 class GoClients:
-    def __init__(self, scene, journal, program):
+    def __init__(self, scene, journal, plan, program, quiet_watches):
         self._journal = journal
-        self._process = scene.spawn([program, *scene.endpoints], bufsize=1, text=True,
+        options = {"seed": plan.seed, "deadlines": plan.deadlines, "quiet_watches": quiet_watches}
+        self._process = scene.spawn([program, json.dumps(options), *scene.endpoints],
+                                    bufsize=1, text=True,
                                     env={**os.environ, "GOMAXPROCS": "1"},
                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         reader = threading.Thread(target=self._read, daemon=True)
@@ -22,10 +24,14 @@ class GoClients:
 
     def _read(self):
         for line in self._process.stdout:
-            self._journal.records.append(json.loads(line))
+            self._journal.add(**json.loads(line))
 
     def stop_calls(self):
         self._process.stdin.write("\n")
 
-    def await_calls(self):
-        until("the calls of the Go clients end", lambda: self._journal.find("stopped"))
+    def has_calls(self):
+        return not self._journal.find("stopped")
+
+    def give_up_calls(self):
+        self._process.stdin.write("\n")
+        until("the calls of the Go clients end", lambda: not self.has_calls())

@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 _HERE = Path(__file__).resolve().parent
-_SECONDS_MAX = 400
+_SECONDS_MAX = 600
 # The shell stays as process 1, and reaps orphans.
 _INSIDE = """set -e
 mount -t tmpfs none "$TMPDIR"

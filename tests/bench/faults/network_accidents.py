@@ -69,6 +69,7 @@ class CompactedCutOff(RestartCutOff):
 class CatchUp(Accident):
     """The victim is killed, misses 6 MiB, and fetches them at 2 Mbit/s."""
 
+    seconds = (12, 20)  # the transfer has begun, and is not complete
     VALUES, VALUE_BYTES = 96, 64 << 10
 
     def strike(self):

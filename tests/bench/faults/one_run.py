@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import signal
+import statistics
 import sys
 import time
 import traceback
@@ -11,25 +12,31 @@ import types
 import unittest
 from pathlib import Path
 
-import api
 import counts
+import kubernetes_clients
 import member
+import plan
 from accident import LEADER
 from go_clients import GoClients
 from journal import WATCHED_PREFIX, Journal
 from patroni_client import PatroniClient
-from python_clients import CALL_SECONDS, GatewayClients, GrpcClients
+from python_clients import ApisixStarts, GatewayClients, GrpcClients
 from rows import ROWS
 from scene import Scene, eventually, require, until
+from stored import Stored
 
-# gRPC tries to connect again about 16 and 26 s after a failure. The repair lies between the two.
-ACCIDENT_SECONDS = 18
+WARM_UP_SECONDS = 2
+# Longer than kubeadm's interval between progress notifications.
+KUBERNETES_WARM_UP_SECONDS = 7
 RECOVERY_SECONDS = 10
 LAST_EVENT_SECONDS = 6
-# Between the starts of two puts, which are due every 0.2 s.
-PAUSE_SECONDS_MAX = 0.7
+# gRPC multiplies its backoff by 1.6, so a client may return this share of the outage after its end.
+BACKOFF_SHARE = 0.6
+# By so much a call may begin later than it is due after the one before it.
+LAG_SECONDS_MAX = 0.5
 # For `check`: ten seconds of calls, in which a client has connected to a restarted member.
 CALLS_IN_A_ROW = {"go-all put": 50, "go-all get": 50}
+CHECK_DEADLINE_SECONDS = 5
 
 
 class Run:
@@ -43,6 +50,9 @@ class Run:
 
     def start(self):
         self.accident.configure()
+        if self.job.mode == "measure_kubernetes":
+            for m in self.scene.members:
+                m.args[:0] = kubernetes_clients.MEMBER_FLAGS
         self.scene.start()
         self.scene.make_leader(self.leader)
         self.accident.prepare()
@@ -58,7 +68,8 @@ class Run:
                 and not self.journal.of_stream(watch, "end")]
 
     def _warm_up(self):
-        watches = self.journal.find("watch")
+        watches = [watch for watch in self.journal.find("watch")
+                   if watch["prefix"] == WATCHED_PREFIX.decode()]
         until("calls succeed", lambda: self._in_a_row("go-all put", 0) >= 6)
         revision = self.scene.put_watched()
         until("the watches get events", lambda: not self._behind(watches, revision))
@@ -69,12 +80,6 @@ class Run:
         self.keep_logs("accident")
         self.accident.repair()
 
-    def _stored_revisions(self, last):
-        """No watched key is written twice, so these are the events that each watch must get."""
-        reply = self.scene.ask("Range", key=WATCHED_PREFIX, revision=last,
-                               range_end=api.prefix_end(WATCHED_PREFIX))
-        return sorted(pair.mod_revision for pair in reply.kvs)
-
     def _in_a_row(self, name, since, before=float("inf")):
         """How many of the last calls that began in this time have succeeded."""
         calls = [call for call in self.journal.find("call", name) if since < call["began"] < before]
@@ -82,52 +87,95 @@ class Run:
         return sum(call["began"] > failure for call in calls)
 
     def measure(self):
-        """All clients, on a fixed schedule."""
-        scene, journal, job = self.scene, self.journal, self.job
-        clients = [PatroniClient(scene, journal, job.template, self.logs),
-                   GrpcClients(scene, journal), GatewayClients(scene, journal, job.balancer),
-                   GoClients(scene, journal, job.clients)]
+        """The clients of the store itself."""
+        job, drawn = self.job, plan.draw(self.job.seed, self.accident.seconds)
+        common = self.scene, self.journal, drawn
+        clients = [PatroniClient(*common, job.template, self.logs), GrpcClients(*common),
+                   GatewayClients(*common, job.balancer), ApisixStarts(*common),
+                   GoClients(*common, job.clients, quiet_watches=True)]
+        due = self.journal.find("started")[0]["at"] + WARM_UP_SECONDS + drawn.phase
         self._warm_up()
+        return self._measure(clients, drawn, due, "go-all put", self._wake_streams)
+
+    def measure_kubernetes(self):
+        """Two control planes, of which one has only the victim."""
+        scene, drawn = self.scene, plan.draw(self.job.seed, self.accident.seconds)
+        clients = [kubernetes_clients.KubernetesClients(scene, self.journal, drawn, name, endpoints,
+                                                        self.job.kubernetes, self.logs)
+                   for name, endpoints in (("kube-all", scene.endpoints),
+                                           ("kube-one", scene.endpoints[:1]))]
+        for client in clients:
+            client.start_manager()
+        for client in clients:
+            client.open_watches()
+        scene.make_leader(self.leader)
+        # Kubernetes compacts old revisions only, which every watch cache has passed.
+        old = scene.put_watched()
+        for client in clients:
+            client.start_calls()
+        time.sleep(KUBERNETES_WARM_UP_SECONDS)
+        due = time.time() + drawn.phase
+        scene.ask("Compact", revision=old)
+        scene.make_leader(self.leader)
+        return self._measure(clients, drawn, due, "kube-all create", lambda: None)
+
+    def _measure(self, clients, drawn, due, steady_call, wake_streams):
+        """The accident begins at `due`. `steady_call` names the most frequent kind of call."""
+        scene, journal = self.scene, self.journal
+        time.sleep(max(0, due - time.time()))
         early = [record for record in journal.records if "error" in record]
         require(not early, f"nothing fails before the accident: {early[:1]}")
         self.accident.begin()
         began = self.accident.began
-        time.sleep(max(0, began + ACCIDENT_SECONDS - time.time()))
+        time.sleep(max(0, began + drawn.seconds - time.time()))
         survived = scene.victim.alive()
         self._repair()
         repaired = time.time() - began
-        require(repaired < ACCIDENT_SECONDS + 3, f"the repair is on time, not at {repaired:.0f} s")
-        time.sleep(ACCIDENT_SECONDS + RECOVERY_SECONDS - repaired)
+        require(repaired < drawn.seconds + 3, f"the repair is on time, not at {repaired:.0f} s")
+        time.sleep(drawn.seconds + RECOVERY_SECONDS - repaired)
         stopped = time.time()
         for client in clients:
             client.stop_calls()
-        last = self._await_streams()
+        wake_streams()
+        watched = Stored(scene)
+        self._await_outcomes(clients, watched, LAST_EVENT_SECONDS + BACKOFF_SHARE * drawn.seconds)
         over = time.time()
         for client in clients:
-            client.await_calls()
+            client.give_up_calls()
         leases = {lease.ID for lease in scene.ask("LeaseLeases").leases}
-        starts = sorted(call["began"] for call in journal.find("call", "go-all put"))
-        pause = round(max(b - a for a, b in itertools.pairwise(starts)), 2)
-        require(pause < PAUSE_SECONDS_MAX, f"the CPUs suffice, but no put began for {pause} s")
-        return {"counts": counts.count(journal, began, stopped, over, self._stored_revisions(last),
-                                       leases),
-                "began": began, "victim_ran": survived, "longest_pause": pause}
+        starts = sorted(call["began"] for call in journal.find("call", steady_call))
+        pauses = [b - a for a, b in itertools.pairwise(starts) if b > began]
+        lag = round(max(pauses) - statistics.median(pauses), 2)
+        require(lag < LAG_SECONDS_MAX, f"the CPUs suffice, but a call began {lag} s late")
+        return {"counts": counts.count(journal, began, stopped, over, watched=watched,
+                                       stored=Stored(scene), leases=leases),
+                "began": began, "seconds": drawn.seconds, "victim_ran": survived, "lag": lag}
 
-    def _await_streams(self):
-        """Releases the locks, and writes a last event. Returns its revision."""
-        journal = self.journal
-        waiters = journal.find("waiter")
-        for waiter in waiters:
+    def _wake_streams(self):
+        """Releases the locks, and writes a last event for each watch."""
+        for waiter in self.journal.find("waiter"):
             self.scene.ask("DeleteRange", key=waiter["holder"].encode())
-        last = self.scene.put_watched()
-        eventually(lambda: not self._behind(journal.find("watch"), last) and all(
-            journal.of_stream(waiter, "locked") or journal.of_stream(waiter, "end")
-            for waiter in waiters), LAST_EVENT_SECONDS)
-        return last
+        for prefix in {watch["prefix"] for watch in self.journal.find("watch")}:
+            self.scene.put_watched(prefix.encode())
+
+    def _await_outcomes(self, clients, watched, seconds):
+        journal = self.journal
+        last_events = [(watch, revision) for watch in journal.find("watch")
+                       for revision in watched.events(watch)[-1:]]
+
+        def waits(waiter):
+            return not journal.of_stream(waiter, "locked") and not journal.of_stream(waiter, "end")
+
+        def all_known():
+            return not (any(client.has_calls() for client in clients) or
+                        any(self._behind([watch], revision) for watch, revision in last_events) or
+                        any(map(waits, journal.find("waiter"))))
+        eventually(all_known, seconds)
 
     def check(self):
         """The Go clients only. It waits for each outcome, so a slow machine changes none."""
-        GoClients(self.scene, self.journal, self.job.clients)
+        fixed = plan.Plan(seed=0, seconds=0, phase=0, deadlines=(CHECK_DEADLINE_SECONDS,))
+        GoClients(self.scene, self.journal, fixed, self.job.clients, quiet_watches=False)
         self._warm_up()
         self.accident.begin()
         self.accident.verify()
@@ -139,14 +187,14 @@ class Run:
                 call["began"] > since for call in self.journal.find("call", "go-all put"))
                 >= CALLS_IN_A_ROW["go-all put"])
         self._repair()
-        return {"wrong": wrong + list(self._check_watches())}
+        return {"wrong": wrong + list(self._check_watches()) + list(self._check_effects())}
 
     def _check_service(self):
         since = time.time()
 
         def failing():
             # A younger call may still hang.
-            before = self.journal.records[-1]["at"] - CALL_SECONDS - 1
+            before = self.journal.records[-1]["at"] - CHECK_DEADLINE_SECONDS - 1
             return [name for name, wanted in CALLS_IN_A_ROW.items()
                     if self._in_a_row(name, since, before) < wanted]
 
@@ -164,12 +212,18 @@ class Run:
         last = self.scene.put_watched()
         # gRPC's backoff grows with the length of the accident, up to 120 s.
         eventually(lambda: not self._behind(watches, last), 3 * member.PATIENCE_SECONDS)
-        stored = self._stored_revisions(last)
+        stored = Stored(self.scene)
         for watch in watches:
+            wanted = [revision for revision in stored.events(watch) if revision <= last]
             if ends := self.journal.of_stream(watch, "end"):
                 yield f"{watch['name']} has ended: {ends[0]['error']}"
-            elif self.journal.revisions(watch)[:len(stored)] != stored:
+            elif self.journal.revisions(watch)[:len(wanted)] != wanted:
                 yield f"{watch['name']} did not get each event once"
+
+    def _check_effects(self):
+        calls = self.journal.find("call")
+        if any((effects := counts.effects(calls, Stored(self.scene))).values()):
+            yield f"writes did not take effect once: {effects}"
 
 
 def main():

@@ -7,8 +7,8 @@ import subprocess
 import psycopg2
 
 import postgres
-from python_clients import Clients
 from scene import until
+from scheduled_clients import ScheduledClients
 
 # Patroni's shortest lease. It demands that loop_wait + 2 * retry_timeout <= ttl.
 _TIMING = {"ttl": 20, "loop_wait": 2, "retry_timeout": 9}
@@ -29,11 +29,11 @@ class _Node(postgres.Node):
         return settings
 
 
-class PatroniClient(Clients):
+class PatroniClient(ScheduledClients):
     failures = (psycopg2.Error,)
 
-    def __init__(self, scene, journal, template, logs):
-        super().__init__(scene, journal)
+    def __init__(self, scene, journal, plan, template, logs):
+        super().__init__(scene, journal, plan)
         self._node = _Node("one", {"hosts": scene.endpoints}, scope="faults")
         subprocess.run(["cp", "-a", template, f"{self._node.scratch}/data"], check=True)
         # Patroni picks a member at random, and stays with it. It must be the victim.
@@ -46,7 +46,7 @@ class PatroniClient(Clients):
         lease = scene.ask("Range", key=b"/service/faults/leader").kvs[0].lease
         journal.add("session", "patroni session", stream=0, lease=lease)
         # Only a primary can assign a transaction ID.
-        self.repeat("patroni write", lambda: self._node.sql("SELECT txid_current()"))
+        self.repeat("patroni write", lambda *_: self._node.sql("SELECT txid_current()"))
 
     def _refuse_at_others(self, action):
         for m in self.scene.others:

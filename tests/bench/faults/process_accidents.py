@@ -48,6 +48,8 @@ class Kill(Accident):
 class Stop(Kill):
     """SIGTERM."""
 
+    seconds = (9, 40)  # etcd delays its exit by 7 s while watches are open
+
     def strike(self):
         self.victim.signal(signal.SIGTERM)
 
@@ -154,7 +156,8 @@ class StalledLog(Accident):
         self.reader.send_signal(signal.SIGSTOP)
         until("the reader is paused", lambda: is_paused(self.reader.pid))
         self._fill()
-        call(self.scene.others[0], "Compact", revision=2)
+        compacted = self.scene.ask("HashKV").compact_revision
+        call(self.scene.others[0], "Compact", revision=compacted + 1)
 
     def verify(self):
         require(self._fill() == 0, "the pipe is full")

@@ -1,9 +1,7 @@
-"""Python's gRPC with all endpoints, and the JSON gateway behind a balancer."""
+"""Python's gRPC with all endpoints, and the JSON gateway with and without a balancer."""
 
-import concurrent.futures
 import contextlib
 import http.client
-import itertools
 import json
 import time
 
@@ -11,67 +9,39 @@ import grpc
 
 import api
 import member
-from background import Background
 from http_pages import b64
 from journal import WATCHED_PREFIX
 from scene import until
+from scheduled_clients import ScheduledClients
 
-CALL_SECONDS = 5
+_WATCH_START_SECONDS = 5
+_HTTP_FAILURES = (OSError, http.client.HTTPException, json.JSONDecodeError)
 _WATCHED_END = api.prefix_end(WATCHED_PREFIX)
 
 
-class Clients(Background):
-    """Calls that begin once a second, whether or not the earlier ones have ended, and a watch."""
+def _own_key(fields, name, number):
+    fields["key"] = f"/{name}/{number}-"
+    return fields["key"].encode()
 
-    failures = ()  # the exceptions of a failed call
 
-    def __init__(self, scene, journal):
-        super().__init__()
-        self.scene = scene
-        self.journal = journal
-        self._closed = False
-        scene.addCleanup(self.stop_calls)
-        scene.addCleanup(setattr, self, "_closed", True)
-
-    def repeat(self, name, call):
-        self._start(self._repeat, name, call)
-
-    def _repeat(self, name, call):
-        calls = []
-        with concurrent.futures.ThreadPoolExecutor(4 * CALL_SECONDS) as pool:
-            for due in itertools.count(time.monotonic()):
-                if self._over.wait(due - time.monotonic()):
-                    break
-                calls.append(pool.submit(self._once, name, call))
-        for each in calls:
-            each.result()
-
-    def _once(self, name, call):
-        fields = {"began": time.time()}
-        try:
-            call()
-        except self.failures as error:
-            fields["error"] = (f"{error.code().name}: {error.details()}"
-                               if isinstance(error, grpc.RpcError) else repr(error))
-        self.journal.add("call", name, **fields)
-
+class _WatchingClients(ScheduledClients):
     def watch(self, name, replies):
         """Begins at the victim. These libraries do not resume a broken stream, so this does, as an
         application would. replies(revision) yields member, revisions and a reason for the end."""
         self._start(self._watch, name, replies)
-        self._threads.pop()  # it outlives the calls
         until(f"{name} is open", lambda: self.journal.find("watch", name))
 
     def _watch(self, name, replies):
         last, is_open = 0, False
-        while not self._closed:
+        while not self.closed:
             with contextlib.suppress(*self.failures):
                 for member_id, revisions, end in replies(last + 1):
                     if not is_open:
                         if member_id != self.scene.ids[self.scene.victim]:
                             break
                         is_open = True
-                        self.journal.add("watch", name, stream=0)
+                        self.journal.add("watch", name, stream=0, prefix=WATCHED_PREFIX.decode(),
+                                         after=0)
                     for last in revisions:
                         self.journal.add("event", name, stream=0, revision=last)
                     if end:
@@ -79,38 +49,39 @@ class Clients(Background):
                         return
             time.sleep(0.5 if is_open else 0.02)
 
-    def stop_calls(self):
-        self._over.set()
-
-    def await_calls(self):
-        self.stop()
-
 
 class _DefaultClient(api.Client):
     """It has gRPC's own retries and backoff, which the harness changes."""
 
     def __init__(self, endpoints, policy):
         self._policy = policy
-        super().__init__("ipv4:" + ",".join(endpoints), CALL_SECONDS)
+        super().__init__("ipv4:" + ",".join(endpoints))
 
     def _open_channel(self, _options):
         return super()._open_channel([("grpc.use_local_subchannel_pool", 1),
                                       ("grpc.lb_policy_name", self._policy)])
 
 
-class GrpcClients(Clients):
+class GrpcClients(_WatchingClients):
     """gRPC's default policy stays with the first endpoint that connects, here the victim."""
 
     failures = (grpc.RpcError,)
 
-    def __init__(self, scene, journal):
-        super().__init__(scene, journal)
+    def __init__(self, scene, journal, plan):
+        super().__init__(scene, journal, plan)
         self._client = _DefaultClient(scene.endpoints, "pick_first")
-        in_turn = _DefaultClient(scene.endpoints, "round_robin")
         self.watch("python watch", self._replies)
-        self.repeat("python put", lambda: self._client.put(b"/python", b"value"))
-        self.repeat("python get", lambda: self._client.get(b"/python"))
-        self.repeat("python round-robin-put", lambda: in_turn.put(b"/python", b"value"))
+        self._repeat_puts("python put", self._client)
+        self.repeat("python get", lambda _number, timeout, _fields: self._client.Range(
+            api.RangeRequest(key=b"/python"), timeout=timeout))
+        self._repeat_puts("python round-robin-put", _DefaultClient(scene.endpoints, "round_robin"))
+
+    def describe(self, error):
+        return f"{error.code().name}: {error.details()}"
+
+    def _repeat_puts(self, name, client):
+        self.repeat(name, lambda number, timeout, fields: client.Put(
+            api.PutRequest(key=_own_key(fields, name, number)), timeout=timeout))
 
     def _replies(self, revision):
         stream = api.Stream(self._client.Watch, timeout=None)
@@ -124,23 +95,24 @@ class GrpcClients(Clients):
             stream.cancel()
 
 
-class GatewayClients(Clients):
-    failures = (OSError, http.client.HTTPException, json.JSONDecodeError)
+class GatewayClients(_WatchingClients):
+    failures = _HTTP_FAILURES
 
-    def __init__(self, scene, journal, balancer):
-        super().__init__(scene, journal)
+    def __init__(self, scene, journal, plan, balancer):
+        super().__init__(scene, journal, plan)
         self._address = f"127.0.0.1:{member.free_port()}"
         scene.spawn(["env", "GOMAXPROCS=1", balancer, self._address, *scene.endpoints])
         self.watch("gateway watch", self._replies)
-        body = {"key": b64(b"/gateway")}
-        self.repeat("gateway put", lambda: list(self._post("kv/put", body)))
+        self.repeat("gateway put", lambda number, timeout, fields: list(self._post(
+            "kv/put", {"key": b64(_own_key(fields, "gateway put", number))}, timeout)))
         # If both began at once, chance would decide which of them goes to the victim.
         time.sleep(0.3)
-        self.repeat("gateway get", lambda: list(self._post("kv/range", body)))
+        self.repeat("gateway get", lambda _number, timeout, _fields: list(self._post(
+            "kv/range", {"key": b64(b"/gateway")}, timeout)))
 
-    def _post(self, path, body):
+    def _post(self, path, body, timeout):
         """Yields the messages of the answer. Only its beginning has a deadline."""
-        connection = http.client.HTTPConnection(self._address, timeout=CALL_SECONDS)
+        connection = http.client.HTTPConnection(self._address, timeout=timeout)
         with contextlib.closing(connection):
             connection.request("POST", f"/v3/{path}", json.dumps(body))
             socket = connection.sock
@@ -153,9 +125,43 @@ class GatewayClients(Clients):
     def _replies(self, revision):
         request = {"key": b64(WATCHED_PREFIX), "range_end": b64(_WATCHED_END),
                    "start_revision": revision}
-        for message in self._post("watch", {"create_request": request}):
+        for message in self._post("watch", {"create_request": request}, _WATCH_START_SECONDS):
             if not (reply := message.get("result")):
                 return
             yield (int(reply["header"]["member_id"]),
                    [int(event["kv"]["mod_revision"]) for event in reply.get("events", ())],
                    reply.get("canceled") and reply.get("cancel_reason", "compacted"))
+
+
+class ApisixStarts(ScheduledClients):
+    """The requests with which APISIX starts. It takes each endpoint that answers /version for
+    usable, and writes to the first of those. After an answer with an error it tries the next one.
+    Without an answer it exits."""
+
+    failures = _HTTP_FAILURES
+    _TRIES, _TRY_SECONDS = 2, 3
+
+    def __init__(self, scene, journal, plan):
+        super().__init__(scene, journal, plan)
+        self.repeat("apisix start", lambda *_: self._start_once(), interval=2)
+
+    def _ask(self, endpoint, path, body=None):
+        """The answer, or None."""
+        for _ in range(self._TRIES):
+            connection = http.client.HTTPConnection(endpoint, timeout=self._TRY_SECONDS)
+            with contextlib.closing(connection), contextlib.suppress(*self.failures):
+                connection.request("POST" if body else "GET", path, body)
+                return connection.getresponse().read()
+        return None
+
+    def _start_once(self):
+        usable = [endpoint for endpoint in self.scene.endpoints if self._ask(endpoint, "/version")]
+        if len(usable) < 2:
+            raise http.client.HTTPException("most endpoints do not answer /version")
+        for endpoint in usable:
+            answer = self._ask(endpoint, "/v3/kv/put", json.dumps({"key": b64(b"/apisix")}))
+            if answer is None:
+                raise http.client.HTTPException("an endpoint answers /version, but no put")
+            if b"error" not in answer:
+                return
+        raise http.client.HTTPException("all endpoints refuse the put")

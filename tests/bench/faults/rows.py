@@ -18,7 +18,9 @@ ACCIDENTS = {
     "staggered-restart": process.StaggeredRestart,
     "quorum-killed": process.QuorumKilled,
     "quorum-paused": process.QuorumPaused,
+    "filled-disk": disk.FilledDisk,
     "full-disk": disk.FullDisk,
+    "full-wal": disk.FullWal,
     "full-disk-snapshot": disk.FullDiskAtSnapshot,
     "full-disk-elected": disk.FullDiskElected,
     "stalled-disk": disk.StalledDisk,
@@ -43,3 +45,6 @@ ACCIDENTS = {
 }
 
 ROWS = {f"{name}/{role}": kind for name, kind in ACCIDENTS.items() for role in kind.roles}
+# A run with Kubernetes takes several times the CPU, so by default it has only these.
+KUBERNETES_ROWS = ["kill/leader", "partition/leader", "partition/follower", "quorum-paused/leader",
+                   "filled-disk/follower", "stalled-disk/follower"]

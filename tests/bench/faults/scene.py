@@ -111,10 +111,10 @@ class Scene(unittest.TestCase):
         """Repeats a request at a healthy member until it succeeds."""
         return until(f"{method} succeeds", lambda: call(self.others[0], method, **fields))
 
-    def put_watched(self):
+    def put_watched(self, prefix=WATCHED_PREFIX):
         """Returns the revision. Each try has a new key, since a failed put may take effect."""
         return until("a put succeeds", lambda: call(
-            self.others[0], "Put", key=WATCHED_PREFIX + b"%d" % time.time_ns())).header.revision
+            self.others[0], "Put", key=prefix + b"%d" % time.time_ns())).header.revision
 
     def write(self, count, size):
         """Puts random values, and stops at the first failure. Returns whether all succeeded."""

@@ -1,7 +1,8 @@
-// clients ENDPOINT...: uses a cluster through etcd's Go client, and prints what happens.
+// clients OPTIONS ENDPOINT...: uses a cluster through etcd's Go client, and prints what happens.
 // tests/bench/faults/journal.py describes the records.
 // The clients "go-all" have all endpoints, and "go-one" has the first.
-// A line on the standard input ends the calls. The streams stay until the input ends.
+// After a line on the standard input no call begins, and a second line cancels those that wait.
+// The streams stay until the input ends.
 package main
 
 import (
@@ -11,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math/rand"
 	"os"
 	"sync"
 	"time"
@@ -29,6 +31,13 @@ var (
 	forever = context.Background()
 	output  sync.Mutex
 )
+
+// options come as JSON.
+type options struct {
+	Seed         int64
+	Deadlines    []float64
+	QuietWatches bool `json:"quiet_watches"`
+}
 
 type record map[string]any
 
@@ -59,15 +68,21 @@ func connect(endpoints []string) *clientv3.Client {
 	// These are gRPC's defaults, but their jitter would move a reconnection by seconds.
 	params := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 20 * time.Second}
 	params.Backoff.Jitter = 0
-	options := []grpc.DialOption{grpc.WithConnectParams(params)}
+	dial := []grpc.DialOption{grpc.WithConnectParams(params)}
 	return retry(func() (*clientv3.Client, error) {
-		return clientv3.New(clientv3.Config{Endpoints: endpoints, DialOptions: options})
+		return clientv3.New(clientv3.Config{Endpoints: endpoints, DialOptions: dial})
 	})
 }
 
 func main() {
-	endpoints := os.Args[1:]
-	calls := schedule{stop: make(chan struct{})}
+	var chosen options
+	if err := json.Unmarshal([]byte(os.Args[1]), &chosen); err != nil {
+		log.Fatal(err)
+	}
+	endpoints := os.Args[2:]
+	ctx, cancelCalls := context.WithCancel(forever)
+	calls := schedule{ctx: ctx, deadlines: chosen.Deadlines,
+		seeds: rand.New(rand.NewSource(chosen.Seed)), stop: make(chan struct{})}
 	one := connect(endpoints[:1])
 	// Each kind of call has its own client. In a shared one, the round robin could send all puts to
 	// the same member. The streams share the connections of the first kinds.
@@ -75,23 +90,36 @@ func main() {
 	for range kinds {
 		all = append(all, connect(endpoints))
 	}
+	var places []streams
 	for i, endpoint := range endpoints {
 		member := retry(func() (*clientv3.StatusResponse, error) {
 			return one.Status(forever, endpoint)
 		}).Header.MemberId
-		streams{all[i], "go-all", i, member}.open()
+		places = append(places, streams{all[i], "go-all", i, member})
 		if i == 0 {
-			streams{one, "go-one", i, member}.open()
+			places = append(places, streams{one, "go-one", i, member})
 		}
+	}
+	firstRevision := int64(1)
+	if chosen.QuietWatches {
+		firstRevision = openQuietWatches(one, places)
+	}
+	for _, place := range places {
+		place.open(firstRevision)
 	}
 	for i, kind := range kinds {
 		calls.start(all[i], fmt.Sprint("go-all ", kind.name), kind.perSecondAll, kind.call)
 		calls.start(one, fmt.Sprint("go-one ", kind.name), kind.perSecondOne, kind.call)
 	}
 	emit("started", "go", record{})
-	bufio.NewScanner(os.Stdin).Scan()
+	lines := bufio.NewScanner(os.Stdin)
+	lines.Scan()
 	close(calls.stop)
-	calls.running.Wait()
-	emit("stopped", "go", record{})
+	go func() {
+		calls.running.Wait()
+		emit("stopped", "go", record{})
+	}()
+	lines.Scan()
+	cancelCalls()
 	io.Copy(io.Discard, os.Stdin)
 }

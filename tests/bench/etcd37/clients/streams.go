@@ -19,7 +19,7 @@ const (
 
 var (
 	errClosed    = errors.New("the channel was closed")
-	errElsewhere = errors.New("the stream is not at the wanted member")
+	errElsewhere = errors.New("the stream is not at the wanted member and revision")
 )
 
 // streams begin at a chosen member. Otherwise chance would decide whether an accident hits them.
@@ -30,27 +30,34 @@ type streams struct {
 	member uint64
 }
 
-func (s streams) open() {
-	s.watch(clientv3.WithRequireLeader(forever), s.name+" leader-watch")
+func (s streams) open(firstRevision int64) {
+	from := func() (int64, int64) { return firstRevision, 0 }
+	s.watch(clientv3.WithRequireLeader(forever), s.name+" leader-watch", watchedPrefix, from)
 	// The waiter's watch joins this stream.
-	s.client.Watcher = s.watch(forever, s.name+" watch")
+	s.client.Watcher = s.watch(forever, s.name+" watch", watchedPrefix, from)
 	s.keepSession(s.name + " session")
 	s.waitForLock(s.name + " waiter")
 }
 
-func (s streams) watch(ctx context.Context, name string) clientv3.Watcher {
+// watch opens a new stream. Before each try, prepare returns the start revision, and the revision
+// that the member must have when it creates the watch. Each may be 0.
+func (s streams) watch(ctx context.Context, name, prefix string,
+	prepare func() (start, current int64)) clientv3.Watcher {
 	var replies clientv3.WatchChan
 	watcher := retry(func() (clientv3.Watcher, error) {
+		start, current := prepare()
 		watcher := clientv3.NewWatcher(s.client)
-		replies = watcher.Watch(ctx, watchedPrefix, clientv3.WithPrefix(), clientv3.WithRev(1),
+		replies = watcher.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(start),
 			clientv3.WithCreatedNotify())
-		if reply := <-replies; !reply.Created || reply.Header.MemberId != s.member {
+		reply := <-replies
+		if !reply.Created || reply.Header.MemberId != s.member ||
+			current != 0 && reply.Header.Revision != current {
 			watcher.Close()
 			return nil, errElsewhere
 		}
+		emit("watch", name, record{"stream": s.number, "prefix": prefix, "after": current})
 		return watcher, nil
 	})
-	emit("watch", name, record{"stream": s.number})
 	go func() {
 		end := errClosed
 		for reply := range replies {

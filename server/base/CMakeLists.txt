@@ -77,6 +77,7 @@ etcdd_library(
     recent_clock.h
     reply.h
     retry_elsewhere.h
+    write_answer.h
     reply_pieces.h
     seccomp.h
     status_macros.h

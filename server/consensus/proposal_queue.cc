@@ -86,9 +86,11 @@ bool ProposalQueue::FlushOwn() {
         waiting.push_back(std::move(proposal));
         continue;
       }
+      if (!owner_->MarkSent(proposal.id)) continue;
       send_batch();
       node_->ProposeConfChange(change).IgnoreError();
     } else {
+      if (!owner_->MarkSent(proposal.id)) continue;
       batch.push_back(proposal.data);
     }
     proposal.term = term;

@@ -39,6 +39,9 @@ class ProposalQueue {
     virtual bool IsAwaited(uint64_t proposal_id) const = 0;
     // Whether it is awaited, and its client has not given up.
     virtual bool IsWanted(uint64_t proposal_id) const = 0;
+    // Comes right before raft gets the proposal, which may then take effect at any time. False: it
+    // must not be sent, because its proposer has been told that it has no effect.
+    virtual bool MarkSent(uint64_t /*proposal_id*/) { return true; }
     // This member will never apply the proposal's entry.
     virtual void OnLost(uint64_t proposal_id, Loss loss) = 0;
     // This leader is to be removed. The removal waits for another leader: one that removes itself

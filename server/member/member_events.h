@@ -50,6 +50,7 @@ class MemberEvents final : public consensus::TransportEvents,
                        absl::AnyInvocable<void()> done) override;
   bool IsAwaited(uint64_t id) const override { return own_.proposals->waiter().Contains(id); }
   bool IsWanted(uint64_t id) const override { return own_.proposals->waiter().IsWanted(id); }
+  bool MarkSent(uint64_t id) override { return own_.proposals->MarkSent(id); }
   void OnLost(uint64_t id, consensus::ProposalQueue::Loss loss) override {
     own_.proposals->OnLost(id, loss);
   }

@@ -12,6 +12,7 @@
 #include "server/apply/request_reader.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
+#include "server/base/write_answer.h"
 #include "server/member/admission/disk_guard.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/versions.h"
@@ -66,6 +67,10 @@ bool AddsAuthRecord(RequestKind kind) {
   using enum apply::AuthRequestKind;
   return kind == ToRequestKind(kUserAdd) || kind == ToRequestKind(kUserGrantRole) ||
          kind == ToRequestKind(kRoleAdd) || kind == ToRequestKind(kRoleGrantPermission);
+}
+
+void FailWaiter(RequestWaiter::Waiter& waiter, const absl::Status& cause) {
+  waiter.done(base::AnswerForWrite(waiter.state, cause), {});
 }
 
 }  // namespace
@@ -192,7 +197,7 @@ void Proposals::ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std:
 
 void Proposals::Withdraw(ProposalId id) {
   std::optional<RequestWaiter::Waiter> waiter = waiter_.Take(id);
-  if (waiter) waiter->done(absl::CancelledError("context canceled"), {});
+  if (waiter) FailWaiter(*waiter, absl::CancelledError("context canceled"));
   const auto late = late_replies_.find(id);
   if (late != late_replies_.end()) *late->second.cancelled = true;
 }
@@ -203,7 +208,7 @@ void Proposals::OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss
   if (!waiter) return;
   const bool unknown = loss == consensus::ProposalQueue::Loss::kUnknown;
   if (unknown) own_.metrics->proposals_failed.Add();  // the others are no client's
-  waiter->done(ApiError(unknown ? ErrorId::kTimeoutDueToLeaderFail : ErrorId::kNotLeader), {});
+  FailWaiter(*waiter, ApiError(unknown ? ErrorId::kTimeoutDueToLeaderFail : ErrorId::kNotLeader));
 }
 
 void Proposals::Finish(uint64_t id, apply::ApplyResult result, absl::Duration now) {
@@ -259,7 +264,7 @@ void Proposals::ReadLateReply(ProposalId id, base::MemoryOwner* owner, Reads::At
     } else if (!status.ok() && !absl::IsCancelled(status) && !base::IsRequestError(status)) {
       member_.Fail(status);
     }
-    late.mapped().done(std::move(status), std::move(reply));
+    late.mapped().done(base::AnswerForWrite(base::WriteState::kSent, status), std::move(reply));
   };
   own_.reads->ReadLateReply(std::move(attempt), {cancelled.get(), owner},
                             lifetime_.Guard(std::move(finish)));
@@ -274,16 +279,17 @@ bool Proposals::AnswerOwnRemoval() {
 void Proposals::FailExpired(absl::Duration deadline) {
   for (auto& expired : waiter_.TakeExpired(deadline)) {
     own_.metrics->proposals_failed.Add();
-    expired.done(own_.leadership->TimeoutStatus(expired.started), {});
+    FailWaiter(expired, own_.leadership->TimeoutStatus(expired.started));
   }
 }
 
 void Proposals::FailLateReplies(const absl::Status& status) {
-  for (auto& [id, late] : std::exchange(late_replies_, {})) late.done(status, {});
+  const absl::Status answer = base::AnswerForWrite(base::WriteState::kSent, status);
+  for (auto& [id, late] : std::exchange(late_replies_, {})) late.done(answer, {});
 }
 
 void Proposals::FailAll(const absl::Status& status) {
-  for (Done& done : waiter_.TakeAll()) done(status, {});
+  for (RequestWaiter::Waiter& waiter : waiter_.TakeAll()) FailWaiter(waiter, status);
 }
 
 }  // namespace etcdd::server

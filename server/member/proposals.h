@@ -1,7 +1,7 @@
 #pragma once
 
 // Proposes entries, and answers each proposer once: with the result of its entry, a timeout, or
-// the stop of the member.
+// the stop of the member. Every answer but the result comes from base::AnswerForWrite.
 //
 // Confined to the loop.
 
@@ -31,8 +31,8 @@ class Proposals {
   ProposalId ProposeWithinQuota(apply::RequestKind kind, std::string_view body, int64_t cost,
                                 Done done, const auth::AuthInfo& who);
   void ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std::string context, Done done);
-  // The client has given up: its write is answered with Canceled, and not made if it still waits
-  // for a leader (SRV-023). Later it may happen all the same.
+  // The client has given up: its write is answered at once, and not made if it still waits for a
+  // leader (SRV-023). One that was sent may happen all the same.
   void Withdraw(ProposalId id);
   // The same, but the write is answered as usual: it is only not sent to another leader.
   void DoNotRepeat(ProposalId id) { waiter_.MarkUnwanted(id); }
@@ -43,6 +43,7 @@ class Proposals {
   void OnProposed(Proposed tell) { on_proposed_ = std::move(tell); }
 
   void Finish(uint64_t id, apply::ApplyResult result, absl::Duration now);
+  bool MarkSent(uint64_t proposal_id) { return waiter_.MarkSent(proposal_id); }
   void OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss);
   // False: nobody has asked this member to remove itself.
   bool AnswerOwnRemoval();

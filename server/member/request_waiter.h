@@ -23,6 +23,7 @@
 #include "server/base/check.h"
 #include "server/base/memory_account.h"
 #include "server/base/reply.h"
+#include "server/base/write_answer.h"
 
 namespace etcdd::server {
 
@@ -38,6 +39,7 @@ class RequestWaiter {
     Done done;
     absl::Duration started;
     int kind = 0;
+    base::WriteState state = base::WriteState::kUnsent;  // never goes back
     base::MemoryOwner* owner = nullptr;  // lives as long as `done`
   };
 
@@ -64,6 +66,13 @@ class RequestWaiter {
   void MarkUnwanted(uint64_t id) {
     if (const size_t position = Find(id); position < queue_.size()) queue_[position].wanted = false;
   }
+  // False: nobody waits for this id.
+  bool MarkSent(uint64_t id) {
+    const size_t position = Find(id);
+    if (position == queue_.size()) return false;
+    queue_[position].waiter.state = base::WriteState::kSent;
+    return true;
+  }
   void SetOwner(uint64_t id, base::MemoryOwner* owner) {
     if (const size_t at = Find(id); at < queue_.size()) queue_[at].waiter.owner = owner;
   }
@@ -81,11 +90,7 @@ class RequestWaiter {
     return expired;
   }
 
-  std::vector<Done> TakeAll() {
-    std::vector<Done> all;
-    while (!queue_.empty()) all.push_back(TakeAt(0).done);
-    return all;
-  }
+  std::vector<Waiter> TakeAll() { return TakeExpired(absl::InfiniteDuration()); }
 
   void CheckInvariants() const {
     size_t count = 0;

@@ -3,6 +3,7 @@
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/retry_elsewhere.h"
+#include "server/base/write_answer.h"
 #include "server/metrics/top/names.h"
 #include "server/rpc/proxied_connection.h"
 
@@ -115,16 +116,11 @@ bool Request::WasInterrupted(const absl::Status& read) const {
 }
 
 void Request::CatchUpAndRunAgain(Effect effect) const {
-  server::LocalMember* const server = authorizer().server();
-  authorizer().CatchUp([request = *this, server, effect,
-                        started = server->clock().Monotonic()](absl::Status status) {
+  authorizer().CatchUp([request = *this, effect](absl::Status status) {
     Call& call = *request.call_;
     call.admission().has_caught_up = status.ok();
     if (status.ok() || request.WasInterrupted(status)) return request.RunAgain();
-    // SRV-023: as if its proposal had waited.
-    if (!IsRead(effect) && !server->stopped() && absl::IsUnavailable(status)) {
-      status = server->leadership().TimeoutStatus(started);
-    }
+    if (!IsRead(effect)) status = base::AnswerForWrite(base::WriteState::kUnsent, status);
     request.authorizer().Answer(
         call, Authorizer::Refusal(call, *request.route().method, std::move(status)));
   });

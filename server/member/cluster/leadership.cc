@@ -117,12 +117,11 @@ void Leadership::WarnOfVacancy() {
 // --- Timeouts ------------------------------------------------------------------------------------
 
 absl::Status Leadership::TimeoutStatus(absl::Duration started) const {
-  if (leader_ == raft::kNoNode) return absl::DeadlineExceededError("context deadline exceeded");
   if (started >= elected_at_ - 2 * options_.election_timeout && started < elected_at_) {
     return ApiError(ErrorId::kTimeoutDueToLeaderFail);
   }
-  if (LostConnectionSince(started)) return ApiError(ErrorId::kTimeoutDueToConnectionLost);
-  return ApiError(ErrorId::kTimeout);
+  const bool lost_connection = leader_ != raft::kNoNode && LostConnectionSince(started);
+  return ApiError(lost_connection ? ErrorId::kTimeoutDueToConnectionLost : ErrorId::kTimeout);
 }
 
 // Whether the connections this member needs to have its proposals committed have not been there

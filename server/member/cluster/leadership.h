@@ -96,7 +96,7 @@ class Leadership {
   // Whether apply has not had to wait long for the storage lately.
   bool StorageKeepsUp() const { return parts_.clock->Monotonic() >= storage_suspect_until_; }
 
-  // Why a request that began then was not answered in time (SRV-021, SRV-023).
+  // Why a request that began then was not answered in time (SRV-021).
   absl::Status TimeoutStatus(absl::Duration started) const;
 
  private:

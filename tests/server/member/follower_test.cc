@@ -302,6 +302,38 @@ TEST_F(FollowerTest, AWriteFromBeforeAnElectionThatIsNeverCommitted) {
   EXPECT_TRUE(base::IsApiError(put->status, base::ErrorId::kTimeoutDueToLeaderFail)) << put->status;
 }
 
+// etcd's Go client repeats a write after DeadlineExceeded and after Canceled.
+TEST_F(FollowerTest, OnlyAnUnsentWriteGetsAnErrorThatClientsRepeat) {
+  Append();
+  member_.clock.AdvanceBy(absl::Milliseconds(100));
+  ASSERT_TRUE(member_.server->has_leader());
+  const OutcomePointer sent = member_.PutLater("sent", "v");
+  absl::Status withdrawn;
+  const uint64_t id = member_.server->leases().Revoke(
+      7, [&withdrawn](absl::Status status, std::string) { withdrawn = std::move(status); });
+  member_.clock.AdvanceBy(absl::Seconds(3));
+  ASSERT_FALSE(member_.server->has_leader());
+  member_.server->proposals().Withdraw(id);
+  const OutcomePointer unsent = member_.PutLater("unsent", "v");
+  member_.clock.AdvanceBy(absl::Seconds(8));
+  EXPECT_TRUE(base::IsApiError(withdrawn, base::ErrorId::kTimeout)) << withdrawn;
+  EXPECT_TRUE(base::IsApiError(sent->status, base::ErrorId::kTimeout)) << sent->status;
+  EXPECT_TRUE(absl::IsDeadlineExceeded(unsent->status)) << unsent->status;
+}
+
+// A process that is paused between a request and raft's next step finds the timeout due first.
+TEST_F(FollowerTest, AWriteThatTimedOutAsUnsentIsNeverSent) {
+  Append();
+  TakeProposals();
+  absl::Status answer;
+  member_.server->leases().Revoke(
+      7, [&answer](absl::Status status, std::string) { answer = std::move(status); });
+  member_.server->proposals().FailExpired(member_.clock.Monotonic() + absl::Seconds(8));
+  EXPECT_TRUE(absl::IsDeadlineExceeded(answer)) << answer;
+  member_.Run();
+  EXPECT_EQ(std::ranges::count(transport_.sent, raft::MessageType::kProp, &raft::Message::type), 0);
+}
+
 TEST_F(FollowerTest, LargeWaitingProposalsLeaveRoomForSmallOnes) {
   MemoryBudget budget = member_.server->memory().budget();
   budget.requests_bytes_max = 100'000;

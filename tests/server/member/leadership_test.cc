@@ -162,7 +162,7 @@ TEST_F(LeadershipTest, ATimeoutTellsWhatWasWrong) {
   EXPECT_TRUE(
       base::IsApiError(leadership_.TimeoutStatus(before), ErrorId::kTimeoutDueToLeaderFail));
   leadership_.OnLeader(raft::kNoNode);
-  EXPECT_TRUE(absl::IsDeadlineExceeded(leadership_.TimeoutStatus(before)));
+  EXPECT_TRUE(base::IsApiError(leadership_.TimeoutStatus(clock_.Monotonic()), ErrorId::kTimeout));
 }
 
 }  // namespace

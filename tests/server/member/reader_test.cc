@@ -229,7 +229,7 @@ TEST_F(WaiterTest, ExpiryTakesThoseWhoseTimeIsUpInOrder) {
 TEST_F(WaiterTest, TakeAllGivesEachOnceInOrder) {
   for (uint64_t id : {3, 5, 9}) Register(id, 0);
   waiter_.Take(5);
-  for (Done& done : waiter_.TakeAll()) done(absl::OkStatus(), {});
+  for (RequestWaiter::Waiter& waiter : waiter_.TakeAll()) waiter.done(absl::OkStatus(), {});
   EXPECT_EQ(answered_, (std::vector<uint64_t>{3, 9}));
   EXPECT_TRUE(waiter_.TakeAll().empty());
 }

@@ -71,7 +71,7 @@ TEST_F(CancelledReadTest, AnswerOfATxnThatWrites) {
   member_.Run();
   EXPECT_EQ(backend_->reads, 1);
   ASSERT_TRUE(call->dropped.has_value());
-  EXPECT_EQ(call->dropped->code(), absl::StatusCode::kCancelled);
+  EXPECT_EQ(call->dropped->message(), "etcdserver: request timed out");
   EXPECT_EQ(member_.server->store().revision(), before->revision() + 1);
 
   backend_->on_get = nullptr;

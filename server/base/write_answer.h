@@ -37,4 +37,11 @@ inline absl::Status AnswerForWrite(WriteState state, const absl::Status& cause) 
   return is_timeout ? absl::DeadlineExceededError("context deadline exceeded") : cause;
 }
 
+// The answer when a unary call's own deadline passes here. That can be a moment before it passes at
+// the client, and the Go client would use that moment to repeat a write.
+inline absl::Status AnswerAtDeadline(bool is_go_client) {
+  const absl::Status cause = absl::DeadlineExceededError("context deadline exceeded");
+  return is_go_client ? AnswerForWrite(WriteState::kSent, cause) : cause;
+}
+
 }  // namespace etcdd::base

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/retry_elsewhere.h"
+#include "server/base/write_answer.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -25,6 +26,11 @@ void NoticeDeadHost(int fd) {
   for (const auto& [option, value] : kOptions) {
     ::setsockopt(fd, IPPROTO_TCP, option, &value, sizeof value);
   }
+}
+
+bool IsOfGoClient(const RequestStart& start) {
+  return std::ranges::any_of(
+      start.metadata, [](const auto& field) { return field.first == base::kClientVersionKey; });
 }
 
 }  // namespace
@@ -131,8 +137,7 @@ class Upstream::Unary final : private AnswerHandler {
         repeatable_(repeatable),
         tries_left_(std::max<size_t>(upstream->endpoints(), 2)),
         answer_(std::move(answer)),
-        deadline_timer_([this] { End(absl::DeadlineExceededError("context deadline exceeded")); }) {
-  }
+        deadline_timer_([this] { End(base::AnswerAtDeadline(IsOfGoClient(start_))); }) {}
 
   void Begin(std::shared_ptr<Unary> self) {
     self_ = std::move(self);

@@ -65,9 +65,8 @@ absl::Status StatusOfReset(uint32_t error_code) {
                                         nghttp2_http2_strerror(error_code));
   switch (error_code) {
     case NGHTTP2_REFUSED_STREAM:
+    case NGHTTP2_CANCEL:  // gRPC says Canceled, after which the Go client repeats a write
       return absl::UnavailableError(text);
-    case NGHTTP2_CANCEL:
-      return absl::CancelledError(text);
     case NGHTTP2_ENHANCE_YOUR_CALM:
       return absl::ResourceExhaustedError(text);
     default:

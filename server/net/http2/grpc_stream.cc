@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/write_answer.h"
 #include "server/net/http2/grpc_codec.h"
 #include "server/net/http2/http2_session.h"
 #include "server/net/limits.h"
@@ -152,7 +153,7 @@ void GrpcStream::DropInput() {
 }
 
 void GrpcStream::OnDeadline() {
-  Abort(absl::DeadlineExceededError("context deadline exceeded"));
+  Abort(base::AnswerAtDeadline(unary_ && head_->Find(base::kClientVersionKey).has_value()));
 }
 
 void GrpcStream::Close() {

@@ -19,6 +19,7 @@
 #include "server/base/bytes.h"
 #include "server/base/client_memory.h"
 #include "server/base/reply.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/net/http2/message_reader.h"
 #include "server/net/http2/request_head.h"
 #include "server/net/input_throttle.h"
@@ -144,6 +145,10 @@ class GrpcStream {
   bool page() const { return page_; }
   const absl::Status& status() const { return status_; }
   size_t queued() const { return queue_.size(); }
+  // It has had no effect and no response, so the client may send it again.
+  bool refused() const {
+    return base::IsRetryElsewhere(status_) && !wire_.headers_sent && queued() == 0;
+  }
   // Moves the first `count` queued bytes to `out`.
   virtual void Take(size_t count, OutputBuffer* out) { queue_.Take(count, out); }
   const RequestHead& head() const { return *head_; }

@@ -15,11 +15,6 @@ namespace {
 // The largest frame any client takes (RFC 9113 section 6.5.2).
 constexpr size_t kSafeFrameBytes = 16384;
 
-bool IsRefused(GrpcStream& stream) {
-  return base::IsRetryElsewhere(stream.status()) && !stream.wire().headers_sent &&
-         stream.queued() == 0;
-}
-
 }  // namespace
 
 OutputBuffer& Http2Session::Out() {
@@ -189,15 +184,15 @@ void Http2Session::WritePageEnd(GrpcStream* stream) {
 
 void Http2Session::RefuseWithGoaway() {
   const std::vector<std::shared_ptr<GrpcStream>> open = OpenStreams();
-  // Closed streams do not count: the client reads their ends before this frame.
-  int32_t last_taken = 0;
+  // The client may repeat every request above this one (RFC 9113 section 6.8).
+  int32_t last_taken = last_closed_taken_;
   for (const auto& stream : open) {
-    if (!IsRefused(*stream)) last_taken = stream->id();
+    if (!stream->refused()) last_taken = std::max(last_taken, stream->id());
   }
   drain_ = DrainState::kFinal;
   WriteGoaway(last_taken, NGHTTP2_NO_ERROR, {});
   for (const auto& stream : open) {
-    if (!streams_.contains(stream->id()) || !IsRefused(*stream)) continue;
+    if (!streams_.contains(stream->id()) || !stream->refused()) continue;
     WriteReset(stream->id(), NGHTTP2_REFUSED_STREAM);
     CloseStream(stream.get());
   }
@@ -209,11 +204,11 @@ void Http2Session::WriteTrailers(GrpcStream* stream) {
   // GOAWAY comes first, so that the client's retry cannot take this connection.
   if (base::IsRetryElsewhere(stream->status()) &&
       connections() != rpc::Dispatcher::Connections::kServe) {
-    if (!is_go && IsRefused(*stream)) return RefuseWithGoaway();
+    if (!is_go && stream->refused()) return RefuseWithGoaway();
     Drain();
   }
   // Older Go clients may take a second REFUSED_STREAM for the end of their watch.
-  if (IsRefused(*stream) && !(is_go && base::IsRepeatedByGoClient(stream->head().path()))) {
+  if (stream->refused() && !(is_go && base::IsRepeatedByGoClient(stream->head().path()))) {
     WriteReset(stream->id(), NGHTTP2_REFUSED_STREAM);
   } else if (!stream->wire().headers_sent) {
     WriteTrailersOnly(stream->id(), stream->input_ended(), "200", stream->status(),

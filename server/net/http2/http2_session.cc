@@ -210,6 +210,7 @@ void Http2Session::CloseStream(GrpcStream* stream, bool by_client) {
   if (StreamList* const list = stream->wire().list) list->Remove(stream);
   const int32_t id = stream->id();
   closed_.Add(id, by_client || stream->input_ended());
+  if (!stream->refused()) last_closed_taken_ = std::max(last_closed_taken_, id);
   streams_.erase(id);
   StopFeeding(stream);
   stream->Close();

@@ -283,6 +283,7 @@ class Http2Session final : public ProtocolSession {
   bool settings_seen_ = false;
   int32_t last_stream_ = 0;   // highest id the client has used
   ClosedStreams closed_;
+  int32_t last_closed_taken_ = 0;  // the highest closed stream that was not refused
   int32_t block_stream_ = 0;  // of the header block being received in pieces; 0: none
   bool block_ends_stream_ = false;
   int block_pieces_ = 0;

@@ -31,6 +31,7 @@ etcdd_test(
     strand_test.cc
     uncaught_test.cc
     utf8_test.cc
+    write_answer_test.cc
     write_pacer_test.cc
     log_sampler_test.cc
     disk_budget_test.cc

@@ -25,6 +25,7 @@ namespace etcdd::net {
 class EchoService final : public rpc::Dispatcher {
  public:
   MethodKind Classify(std::string_view method) const override;
+  Connections connections() const override { return new_connections; }
   void Dispatch(std::shared_ptr<rpc::Call> call) override;
   void Dispatch(std::shared_ptr<rpc::Stream> stream) override;
 
@@ -34,6 +35,7 @@ class EchoService final : public rpc::Dispatcher {
   // Drops the held calls without an answer.
   void ForgetHeld() { held_.clear(); }
 
+  Connections new_connections = Connections::kServe;
   int calls = 0;            // unary requests dispatched
   int cancelled = 0;        // on_cancel callbacks
   int streams_done = 0;     // on_done callbacks

@@ -250,6 +250,15 @@ TEST_F(GrpcLinkTest, AnAnswerWithoutAStatusIsAFailure) {
   EXPECT_TRUE(absl::IsUnimplemented(third.end.value().status));
 }
 
+// The proxy passes the code on, and etcd's Go client repeats a write after Canceled.
+TEST_F(GrpcLinkTest, ARequestThatTheMemberCancelsIsUnavailable) {
+  Connect();
+  Ask(&first_, "a");
+  Say(MakeFrame(NGHTTP2_RST_STREAM, 0, 1, Number(NGHTTP2_CANCEL)));
+  EXPECT_TRUE(absl::IsUnavailable(first_.end.value().status));
+  EXPECT_FALSE(first_.end->untouched);
+}
+
 TEST_F(GrpcLinkTest, GoAwayClosesTheLink) {
   Connect();
   Say(MakeFrame(NGHTTP2_GOAWAY, 0, 0, std::string(8, '\0')));

@@ -38,6 +38,21 @@ TEST(Http2SessionTest, PingsTooOftenEndTheConnection) {
   EXPECT_TRUE(pair.server.finished());
 }
 
+constexpr char kRetryElsewhere[] = "14 there is no connection available";
+
+// RFC 9113 section 6.8: the client may repeat all requests above the last stream.
+TEST(Http2SessionTest, GoawayAfterARefusalCoversAnAnsweredRequest) {
+  Http2Pair pair;
+  const int32_t answered = pair.client.Call("/test.Echo/Unary", "x");
+  pair.Exchange();
+  pair.server.echo.new_connections = rpc::Dispatcher::Connections::kRefuse;
+  const int32_t refused = pair.client.Call("/test.Echo/Fail", kRetryElsewhere);
+  pair.Exchange();
+  ASSERT_EQ(pair.client.goaways().size(), 1u);
+  EXPECT_EQ(pair.client.goaways()[0].last_stream_id, answered);
+  EXPECT_EQ(pair.client.stream(refused).error_code, static_cast<uint32_t>(NGHTTP2_REFUSED_STREAM));
+}
+
 TEST(Http2SessionTest, PingsThatKeepTheIntervalAreFine) {
   Http2Pair pair;
   pair.client.Call("/test.Echo/Hold", "x");

@@ -320,6 +320,20 @@ TEST(Http2UnaryTest, TheDeadlineAnswersAndCancels) {
   EXPECT_TRUE(pair.client.stream(id).data.empty());
 }
 
+// Its own clock may give it some more time, in which it would repeat a write.
+TEST(Http2UnaryTest, TheGoClientGetsNoDeadlineExceeded) {
+  Http2Pair pair;
+  auto headers = TestClient::GrpcHeaders("/test.Echo/Hold");
+  headers.push_back({"grpc-timeout", "1S"});
+  headers.push_back({"client-api-version", "3.7"});
+  const int32_t id = pair.client.Request(headers, Framed("x"), true);
+  pair.Exchange();
+  pair.server.Advance(absl::Seconds(1));
+  pair.Exchange();
+  EXPECT_EQ(pair.client.stream(id).grpc_status(), 14);
+  EXPECT_EQ(pair.client.stream(id).grpc_message(), "etcdserver: request timed out");
+}
+
 TEST(Http2UnaryTest, AnAnsweredCallHasNoDeadlineAnyMore) {
   Http2Pair pair;
   auto headers = TestClient::GrpcHeaders("/test.Echo/Hold");

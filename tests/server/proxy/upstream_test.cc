@@ -220,6 +220,18 @@ TEST_F(UpstreamTest, ADeadlineEndsTheRequestAtTheMemberToo) {
   Until([&] { return members_[0]->service.cancelled == 1; });
 }
 
+TEST_F(UpstreamTest, TheGoClientGetsNoErrorThatItRepeatsAtItsDeadline) {
+  Connect({Start()});
+  std::optional<absl::Status> answer;
+  upstream_->Ask({"/test.Echo/Hold",
+                  {{"client-api-version", "3.7"}},
+                  clock_->Monotonic() + absl::Milliseconds(50)},
+                 "x", /*repeatable=*/false,
+                 [&answer](absl::Status status, const std::string&) { answer = std::move(status); });
+  Until([&] { return answer.has_value(); });
+  EXPECT_EQ(answer.value().message(), "etcdserver: request timed out");
+}
+
 TEST_F(UpstreamTest, AHeldAnswerWaitsAtTheMember) {
   Connect({Start()});
   Heard heard;

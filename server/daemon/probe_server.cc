@@ -54,8 +54,10 @@ void ProbeServer::Run() {
   const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem();
   const auto tls = NewClientListenerTls(fs.get(), config_, clock_->Wall(), /*http2=*/false);
   net::Http1Handler handler = [this](const std::shared_ptr<net::Http1Exchange>& exchange) {
-    // Patroni stays with a member for as long as it answers, even with errors.
-    if (exchange->request().path().starts_with("/v3")) return exchange->Disconnect();
+    // Patroni stays with a member for as long as it answers, even with errors. APISIX takes any
+    // answer to /version as the member's version.
+    const std::string_view path = exchange->request().path();
+    if (path.starts_with("/v3") || path == "/version") return exchange->Disconnect();
     exchange->Respond(AnswerWithoutServer(exchange->request(), reason_));
   };
   base::ClientMemory memory;

@@ -2,8 +2,8 @@
 
 // Answers on the URLs for clients and metrics while a member has no server: /livez passes, and
 // every other page has status 503 and the reason. It speaks no HTTP/2 and disconnects clients of
-// the JSON gateway, so all clients turn to other members. It has a thread of its own, since a
-// conversion or a restore blocks the member's.
+// the JSON gateway and of /version, so all clients turn to other members. It has a thread of its
+// own, since a conversion or a restore blocks the member's.
 //
 // Confined to one thread.
 

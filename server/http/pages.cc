@@ -8,6 +8,7 @@
 #include "server/http/health.h"
 #include "server/http/response.h"
 #include "server/member/local_member.h"
+#include "server/member/status/serving.h"
 
 namespace etcdd::http {
 void Pages::Serve(std::shared_ptr<net::Http1Exchange> exchange) const {
@@ -32,6 +33,8 @@ void Pages::Route(const Target& target, std::shared_ptr<net::Http1Exchange> exch
   if (exchange->request().method != "GET") return exchange->Respond(MethodNotAllowed("GET"));
   if (is_health) return ServeHealth(server_, reads_, target, std::move(exchange));
   if (is_check) return ServeChecks(server_, reads_, target, std::move(exchange));
+  // Clients such as APISIX take an endpoint that answers here for one that serves.
+  if (server_->serving().is_closed()) return exchange->Disconnect();
   exchange->Respond(VersionPage(*server_, server::kEtcdVersion, server_->cluster().version()));
 }
 

@@ -46,6 +46,7 @@ etcdd_library(
     admission/disk_guard.cc
     state/offline_applier.cc
     status/serving.cc
+    status/serving_rules.cc
   HEADERS
     bcrypt_queue.h
     components.h
@@ -98,6 +99,7 @@ etcdd_library(
     state/replicated_state.h
     status/disk_watch.h
     status/serving.h
+    status/serving_rules.h
     status/overview.h
     status/own_conditions.h
     status/recent_quantile.h

@@ -323,7 +323,31 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
       LeaderPriority::Options{own_.identity.member_id, options_.leader_priority,
                               options_.timeouts().election});
   own_.standbys = std::make_unique<Standbys>(this, &own_.overview->facts());
-  own_.serving = std::make_unique<Serving>(this, &own_);
+  own_.serving = std::make_unique<Serving>(
+      Serving::Parts{.clock = parts_.clock,
+                     .member = this,
+                     .facts = [this] { return GatherServingFacts(); },
+                     .applied_index = [this] { return applied_index(); },
+                     .leaders_applied_index =
+                         [this] { return own_.overview->facts().Of(leader()).applied_index; }},
+      options_.timeouts().election);
+}
+
+ServingFacts EtcdServer::GatherServingFacts() const {
+  return {.is_ready = ready(),
+          .has_leader = has_leader(),
+          .lacks_leader = own_.leadership->LacksLeader(),
+          .is_leader = is_leader(),
+          .is_standby = is_standby(),
+          .is_corrupt = own_.standbys->is_corrupt(),
+          .waits_for_wal = own_.apply->blocked_by_wal(),
+          .disk_stall = own_.disk->Stall(),
+          .disk_is_full = own_.disk_guard->is_full(),
+          .disk_awaits_space = own_.disk_guard->awaits_space(),
+          .needs_no_space_alarm = own_.disk_guard->NeedsAlarm(),
+          .has_no_space_alarm = alarms().Active(apply::kAlarmNoSpace),
+          .quota_is_reached = is_standby() && !quota().Available(apply::kPutCostBytes),
+          .memory_is_full = memory().index_guard().state() >= IndexGuard::State::kRefusingLeases};
 }
 
 bool EtcdServer::CanLead() const {

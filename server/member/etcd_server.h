@@ -24,6 +24,8 @@
 
 namespace etcdd::server {
 
+struct ServingFacts;
+
 class EtcdServer final : public LocalMember {
  public:
   using Parts = EtcdServerParts;
@@ -73,6 +75,7 @@ class EtcdServer final : public LocalMember {
   // Gauges are read on the strand, for each request of /metrics.
   void AddGauges();
   void FastForwardElection();
+  ServingFacts GatherServingFacts() const;
   bool CanLead() const;
   std::vector<uint64_t> UncountedLearners() const;
   void BecomeReady();

@@ -36,6 +36,7 @@ etcdd_library(NAME etcdd_rpc
     reflection_service.cc
     request.cc
     request_stats.cc
+    retry_pacer.cc
     services.cc
     snapshot_stream.cc
     usage_service.cc
@@ -61,6 +62,7 @@ etcdd_library(NAME etcdd_rpc
     reflection_service.h
     request.h
     request_stats.h
+    retry_pacer.h
     services.h
     snapshot_stream.h
     validation.h

@@ -260,8 +260,7 @@ void AuthorizedStream::TellAuditor(std::string_view message, const absl::Status&
 void AuthorizedStream::OnOutage() {
   QuorumWait& wait = authorizer_->quorum_wait();
   if (over_ || !wait.MustMove(*inner_, *method_)) return;
-  if (parts_.has_value() && IsGoClient(*inner_)) parts_->before_move();
-  Finish(wait.SendAway());
+  Finish(wait.SendAway(IsGoClient(*inner_)));
 }
 
 void AuthorizedStream::OnAuthChanged() {

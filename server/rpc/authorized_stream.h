@@ -82,7 +82,6 @@ class AuthorizedStream final : public OpenRequest,
     std::function<void(const absl::Status&)> refuse;  // rejects the last message
     // Ends the parts that `who` may no longer access. Runs only while authentication is on.
     std::function<void(const absl::StatusOr<auth::AuthInfo>& who)> reauthorize;
-    std::function<void()> before_move;  // the client is about to resume at another member
   };
   // A failed check then calls `parts` instead of ending the stream.
   void AuthorizeInParts(Parts parts) { parts_ = std::move(parts); }

@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/hash/hash.h"
 #include "server/base/api_error.h"
 #include "server/base/retry_elsewhere.h"
-#include "server/rpc/authorizer.h"
+#include "server/rpc/request.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -13,10 +14,8 @@ namespace {
 using server::Obstacle;
 
 constexpr absl::Duration kReviewInterval = absl::Milliseconds(50);
-// The Go client tries 100 times, with hardly a pause. Each try waits so long, or a client with one
-// endpoint would give up sooner than it does with etcd.
-constexpr absl::Duration kGoTryMin = absl::Milliseconds(250);
-constexpr int kGoTries = 100;
+// The Go client opens a stream again without a limit, and with hardly a pause.
+constexpr absl::Duration kGoStreamWait = absl::Milliseconds(250);
 // A client hears the cause so long before its deadline, and learns that its write had no effect.
 constexpr absl::Duration kAnswerAhead = absl::Milliseconds(150);
 
@@ -85,37 +84,27 @@ bool QuorumWait::HasAppliedOwnLog() const {
   return !server_->has_leader() && server_->applied_index() >= server_->committed_index();
 }
 
+// A watch ends only where etcd would exit. Its client resumes after the last event, and no member
+// can promise that another one has not compacted that revision.
 bool QuorumWait::MustMove(const CallContext& call, const Method& method) const {
-  const bool resumes = IsGoClient(call) && !method.is_recipe();
-  switch (serving_.obstacle()) {
-    case Obstacle::kNoLeader:
-      // All members may lack one, so no client must get an error. A watcher with a password logs
-      // in again, and its watches end for good if that fails.
-      return resumes && !RequiresLeader(call) &&
-             (IsKeepAlive(method) || (AwaitsEvents(method) && TokenOf(call).empty()));
-    case Obstacle::kDiskFull:
-      return AwaitsEvents(method);
-    case Obstacle::kBehind:
-      return AwaitsEvents(method) &&
-             (resumes || serving_.Outage() >= server_->options().RequestTimeout());
-    default:
-      return false;
-  }
-}
-
-bool QuorumWait::is_closed() const {
   const Obstacle obstacle = serving_.obstacle();
-  return obstacle == Obstacle::kStarting || obstacle == Obstacle::kDiskFull;
+  if (obstacle == Obstacle::kDiskFull) return AwaitsEvents(method);
+  // A caller that requires a leader gets `no leader`, as from etcd.
+  return obstacle == Obstacle::kNoLeader && IsKeepAlive(method) && IsGoClient(call) &&
+         !RequiresLeader(call);
 }
 
-absl::Status QuorumWait::SendAway() {
-  sent_away_at_ = server_->clock().Monotonic();
+absl::Status QuorumWait::SendAway(bool is_go_client) {
+  // A full member still passes keepalives on, so the Go client keeps its connection.
+  if (!is_go_client || serving_.obstacle() == Obstacle::kStarting) {
+    sent_away_at_ = server_->clock().Monotonic();
+  }
   return base::RetryElsewhere();
 }
 
 Dispatcher::Connections QuorumWait::connections() const {
   using enum Dispatcher::Connections;
-  if (!is_closed() || server_->clock().Monotonic() - sent_away_at_ >= kConnectionDelay) {
+  if (server_->clock().Monotonic() - sent_away_at_ >= kConnectionDelay || !serving_.is_closed()) {
     return kServe;
   }
   return serving_.obstacle() == Obstacle::kStarting ? kDelay : kRefuse;
@@ -124,16 +113,27 @@ Dispatcher::Connections QuorumWait::connections() const {
 void QuorumWait::Await(const CallContext& call, Need need, Done done) {
   if (!server_->stopped() && Has(need)) return done(absl::OkStatus());
   Client client = call.is_grpc() ? Client::kGrpc : Client::kGateway;
-  if (IsGoClient(call) && base::IsRepeatedByGoClient(call.method())) client = Client::kGo;
+  if (IsGoClient(call)) {
+    client = base::IsRepeatedByGoClient(call.method()) ? Client::kGo : Client::kGoOnce;
+  }
   if (need == Need::kOwnLog || call.metadata(base::kWantsReasonKey)) client = Client::kOperator;
   const absl::Duration now = server_->clock().Monotonic();
-  const absl::Duration left = call.deadline() - now;
   absl::Duration wait = server_->options().RequestTimeout();
   if (need != Need::kAuditRoom) {
-    wait = client == Client::kGo ? std::min(std::max(kGoTryMin, wait / kGoTries), left / 4)
-                                 : std::min(wait, left - kAnswerAhead);
+    wait = client == Client::kGo ? WaitOfGoTry(call, now)
+                                 : std::min(wait, call.deadline() - now - kAnswerAhead);
   }
   AnswerOrKeep({need, client, now + wait, std::move(done)});
+}
+
+absl::Duration QuorumWait::WaitOfGoTry(const CallContext& call, absl::Duration now) {
+  if (call.admission().route->is_stream) return kGoStreamWait;
+  // Without a deadline, only the connection tells the same request of two clients apart.
+  const void* const connection =
+      call.deadline() == absl::InfiniteDuration() ? call.memory_owner() : nullptr;
+  const size_t hash =
+      absl::HashOf(call.method(), static_cast<const Call&>(call).request(), connection);
+  return pacer_.WaitOf(hash, call.deadline(), now);
 }
 
 std::optional<absl::Status> QuorumWait::Verdict(const Waiter& waiter) {
@@ -149,13 +149,16 @@ std::optional<absl::Status> QuorumWait::Verdict(const Waiter& waiter) {
   const Obstacle obstacle = serving_.obstacle();
   switch (waiter.client) {
     case Client::kGo:
-      if (is_closed() || is_due) return SendAway();
+      if (is_due) return SendAway(/*is_go_client=*/true);
       break;
+    case Client::kGoOnce:
     case Client::kGrpc:
-      if (is_closed()) return SendAway();
+      if (serving_.is_closed()) return SendAway(waiter.client == Client::kGoOnce);
       break;
     case Client::kGateway:
-      if (obstacle == Obstacle::kDiskFull || (is_closed() && is_due)) return base::RetryElsewhere();
+      if (obstacle == Obstacle::kDiskFull || (obstacle == Obstacle::kStarting && is_due)) {
+        return base::RetryElsewhere();
+      }
       break;
     case Client::kOperator:
       is_due |= waiter.need != Need::kOwnLog &&

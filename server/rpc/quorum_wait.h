@@ -5,7 +5,7 @@
 //
 // Where etcd takes no connection, at a start and with a full disk, all gRPC clients are sent away.
 // Where etcd lets requests wait, only its Go client is: that one repeats them for long enough even
-// if it has no other endpoint.
+// if it has no other endpoint (retry_pacer.h).
 //
 // Requests also wait here when the audit log is full and must not drop events.
 //
@@ -23,6 +23,7 @@
 #include "server/rpc/auditor.h"
 #include "server/rpc/call.h"
 #include "server/rpc/methods.h"
+#include "server/rpc/retry_pacer.h"
 
 namespace etcdd::rpc {
 
@@ -39,7 +40,8 @@ class QuorumWait {
   };
 
   // `server` must outlive this object.
-  explicit QuorumWait(server::LocalMember* server) : server_(server), serving_(server->serving()) {}
+  explicit QuorumWait(server::LocalMember* server)
+      : server_(server), serving_(server->serving()), pacer_(server->options().RequestTimeout()) {}
 
   // Initially true. Only a member that accepts clients before it is ready sets it to false.
   void SetReady(bool ready);
@@ -63,11 +65,12 @@ class QuorumWait {
   // Whether this open request should end, because only another member can go on with it.
   bool MustMove(const CallContext& call, const Method& method) const;
   // Returns the answer for a client that is sent to another member.
-  absl::Status SendAway();
+  absl::Status SendAway(bool is_go_client);
   Dispatcher::Connections connections() const;
 
  private:
-  enum class Client { kGo, kGrpc, kGateway, kOperator };
+  // kGoOnce: a method that the Go client does not repeat.
+  enum class Client { kGo, kGoOnce, kGrpc, kGateway, kOperator };
   struct Waiter {
     Need need;
     Client client;
@@ -75,17 +78,18 @@ class QuorumWait {
     Done done;
   };
 
-  // Whether etcd would take no connection in this state.
-  bool is_closed() const;
+  absl::Duration WaitOfGoTry(const CallContext& call, absl::Duration now);
   // Returns nullopt if the request must keep waiting.
   std::optional<absl::Status> Verdict(const Waiter& waiter);
   void AnswerOrKeep(Waiter waiter);
 
   server::LocalMember* const server_;
   server::Serving& serving_;
+  RetryPacer pacer_;
   Auditor* auditor_ = nullptr;
   bool review_due_ = false;
   std::vector<Waiter> waiters_;
+  // When a client was last sent away together with its connection.
   absl::Duration sent_away_at_ = -absl::InfiniteDuration();
   base::Lifetime lifetime_;
 };

@@ -152,7 +152,9 @@ void Request::ChargeKeysOf(int64_t lease) const {
 bool Request::Review(absl::Status* status) const {
   Admission& admission = call_->admission();
   Authorizer& authorizer = this->authorizer();
-  if (base::IsRetryElsewhere(*status)) *status = authorizer.quorum_wait().SendAway();
+  if (base::IsRetryElsewhere(*status)) {
+    *status = authorizer.quorum_wait().SendAway(IsGoClient(*call_));
+  }
   if (admission.effect == Effect::kRead && WasInterrupted(*status)) {
     call_->OnCancel(nullptr);
     RunAgain();

@@ -1,4 +1,3 @@
-#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -51,7 +50,7 @@ class WatchSession final : public mvcc::WatchSink,
     stream_->SetEvents(std::move(events));
     stream_->AuthorizeInParts(
         {[this](const absl::Status& status) { watches_->RejectCreate(CancelReason(status)); },
-         [this](const auto& who) { EndForbiddenWatches(who); }, [this] { BeforeMove(); }});
+         [this](const auto& who) { EndForbiddenWatches(who); }});
   }
 
   bool Send(std::string_view head, const base::Bytes& events) override {
@@ -93,8 +92,6 @@ class WatchSession final : public mvcc::WatchSink,
     const size_t key_bytes = request.key().size() + request.range_end().size();
     base::ClientMemory& memory = *server_->client_memory();
     if (memory.HasRoom(bytes_.owner(), kWatchKeyCopies * key_bytes)) {
-      const int64_t start = request.start_revision();
-      first_revision_ = std::min(first_revision_, start > 0 ? start : server_->store().revision());
       watches_->Create(ToCreate(request));
       return;
     }
@@ -102,11 +99,6 @@ class WatchSession final : public mvcc::WatchSink,
     watches_->RejectCreate(CancelReason(absl::ResourceExhaustedError(
         "etcdserver: no memory for new leases and watches on this member; cancel some watches, use "
         "another member, or raise this member's memory limit")));
-  }
-
-  // A quiet watch would resume at a compacted revision, and so end for good.
-  void BeforeMove() {
-    if (first_revision_ < server_->store().compact_revision()) watches_->RequestProgress();
   }
 
   void EndForbiddenWatches(const absl::StatusOr<auth::AuthInfo>& who) {
@@ -144,7 +136,6 @@ class WatchSession final : public mvcc::WatchSink,
   const std::shared_ptr<AuthorizedStream> stream_;
   base::MemoryAccount bytes_;
   std::unique_ptr<mvcc::WatchStream> watches_;
-  int64_t first_revision_ = INT64_MAX;  // at which any of them has begun
 };
 
 }  // namespace

@@ -65,6 +65,13 @@ class MajorityScenario : public Scenario {
     }
     RunFor(absl::Milliseconds(100));
   }
+  void ExpectWatchesGot(const std::string& value) {
+    for (const Watching* const watch : {&go_watch_, &other_watch_}) {
+      EXPECT_EQ(watch->end, absl::OkStatus());
+      ASSERT_EQ(watch->last.events_size(), 1);
+      EXPECT_EQ(watch->last.events(0).kv().value(), value);
+    }
+  }
 
   Watching go_watch_;
   Watching other_watch_;
@@ -87,39 +94,36 @@ TEST_F(MajorityScenario, WithoutAMajorityOnlyLocalReadsAreServed) {
   Finish();
 }
 
-TEST_F(MajorityScenario, GoClientsLeaveAMemberThatIsCutOff) {
+// A watch that moved would resume at a revision that the others have compacted.
+TEST_F(MajorityScenario, GoCallsLeaveAMemberThatIsCutOffAndWatchesStay) {
   Start(3);
   SimMember* const lost = Follower();
   OpenWatches(lost);
   Cut(lost, true);
+  Put(Leader(), "idle", "missed");
+  Compact(Leader(), Put(Leader(), "k", "last").revision);
   RunFor(absl::Seconds(5));
   EXPECT_EQ(PutFromGo(lost).error, base::kRetryElsewhereText);
-  EXPECT_EQ(go_watch_.end, base::RetryElsewhere());
-  EXPECT_TRUE(go_watch_.last.created());
   RunFor(absl::Seconds(20));
-  EXPECT_EQ(other_watch_.end, absl::OkStatus());
   Cut(lost, false);
   Put(lost, "k", "back");
   EXPECT_EQ(PutFromGo(lost).result, Result::kOk);
+  ExpectWatchesGot("missed");
   Finish();
 }
 
-TEST_F(MajorityScenario, NoWatchStaysOnAStalledMemberOrResumesAtACompactedRevision) {
+TEST_F(MajorityScenario, GoCallsLeaveAStalledMemberAndWatchesStay) {
   Start(3);
   SimMember* const stalled = Follower();
   OpenWatches(stalled);
   PutMany(stalled, 3);
-  const int64_t compacted = Put(stalled, "k", "last").revision;
-  Compact(stalled, compacted);
+  Compact(stalled, Put(stalled, "k", "last").revision);
   StallDisk(stalled, absl::Seconds(20));
   Put(Leader(), "idle", "missed");
   RunFor(absl::Seconds(4));
   EXPECT_EQ(PutFromGo(stalled).error, base::kRetryElsewhereText);
-  EXPECT_EQ(go_watch_.end, base::RetryElsewhere());
-  EXPECT_EQ(go_watch_.last.header().revision(), compacted);
-  EXPECT_EQ(other_watch_.end, absl::OkStatus());
-  RunFor(absl::Seconds(7));
-  EXPECT_EQ(other_watch_.end, base::RetryElsewhere());
+  RunFor(absl::Seconds(20));
+  ExpectWatchesGot("missed");
   Finish();
 }
 

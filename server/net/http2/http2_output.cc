@@ -202,8 +202,9 @@ void Http2Session::WriteTrailers(GrpcStream* stream) {
   if (stream->page()) return WritePageEnd(stream);
   const bool is_go = !stream->status().ok() && stream->head().Find(base::kClientVersionKey);
   // GOAWAY comes first, so that the client's retry cannot take this connection.
+  using enum rpc::Dispatcher::Connections;
   if (base::IsRetryElsewhere(stream->status()) &&
-      connections() != rpc::Dispatcher::Connections::kServe) {
+      (is_go ? connections() == kDelay : connections() != kServe)) {
     if (!is_go && stream->refused()) return RefuseWithGoaway();
     Drain();
   }

@@ -57,6 +57,8 @@ class NoMajorityTest(ProcessesTest):
         self.assertEqual(code, 503)
         self.assertIn("linearizable_read failed: etcdserver: no leader", text)
         self.assertEqual(page(alone, "/readyz/serializable_read")[0], 503)
+        with self.assertRaises(ConnectionError):  # APISIX uses each endpoint that answers here
+            page(alone, "/version")
 
         self.assert_no_leader(client.put, b"refused", b"v")
         self.assert_no_leader(client.get, b"k")
@@ -68,6 +70,7 @@ class NoMajorityTest(ProcessesTest):
         cluster.members[1].start()
         alone.wait_for_log(alone.ready)
         self.assertEqual((client.value(b"k"), client.value(b"refused")), (b"v", None))
+        self.assertEqual(page(alone, "/version")[0], 200)
 
     def test_grpc_clients_use_another_endpoint(self):
         alone, operator = self.restart_alone(self.started(3))

@@ -32,5 +32,5 @@ etcdd_test(NAME prefix_quotas_test SOURCES prefix_quotas_test.cc
 # The parts of a member, each without the rest.
 etcdd_test(NAME member_parts_test
   SOURCES leadership_test.cc leases_test.cc members_test.cc stall_watch_test.cc users_test.cc
-          leader_priority_test.cc versions_test.cc
+          leader_priority_test.cc serving_rules_test.cc versions_test.cc
   DEPENDS etcdd_mem_backend etcdd_backend etcdd_member etcdd_proto etcdd_test_support)

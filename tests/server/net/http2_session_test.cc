@@ -53,6 +53,21 @@ TEST(Http2SessionTest, GoawayAfterARefusalCoversAnAnsweredRequest) {
   EXPECT_EQ(pair.client.stream(refused).error_code, static_cast<uint32_t>(NGHTTP2_REFUSED_STREAM));
 }
 
+TEST(Http2SessionTest, TheGoClientKeepsItsConnectionToAFullMember) {
+  using enum rpc::Dispatcher::Connections;
+  for (const auto connections : {kRefuse, kDelay}) {
+    Http2Pair pair;
+    pair.Exchange();
+    pair.server.echo.new_connections = connections;
+    auto headers = TestClient::GrpcHeaders("/test.Echo/Fail");
+    headers.push_back({"client-api-version", "3.7"});
+    const int32_t id = pair.client.Request(headers, Framed(kRetryElsewhere), true);
+    pair.Exchange();
+    EXPECT_EQ(pair.client.stream(id).grpc_message(), "there is no connection available");
+    EXPECT_EQ(pair.client.goaways().empty(), connections == kRefuse);
+  }
+}
+
 TEST(Http2SessionTest, PingsThatKeepTheIntervalAreFine) {
   Http2Pair pair;
   pair.client.Call("/test.Echo/Hold", "x");

@@ -227,7 +227,7 @@ TEST_F(UpstreamTest, TheGoClientGetsNoErrorThatItRepeatsAtItsDeadline) {
                   {{"client-api-version", "3.7"}},
                   clock_->Monotonic() + absl::Milliseconds(50)},
                  "x", /*repeatable=*/false,
-                 [&answer](absl::Status status, const std::string&) { answer = std::move(status); });
+                 [&answer](const absl::Status& status, const std::string&) { answer = status; });
   Until([&] { return answer.has_value(); });
   EXPECT_EQ(answer.value().message(), "etcdserver: request timed out");
 }

@@ -9,5 +9,6 @@ etcdd_test(NAME rpc_test
     client_versions_test.cc
     dispatch_test.cc
     request_stats_test.cc
+    retry_pacer_test.cc
     validation_test.cc
   DEPENDS etcdd_fake_call etcdd_proto etcdd_rpc etcdd_test_support)

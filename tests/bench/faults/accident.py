@@ -17,6 +17,7 @@ class Accident:
         self.scene = scene
         self.victim = scene.victim
         self.began = None
+        self.prelude_seconds = 0  # after `began`; they do not count toward the drawn duration
 
     def configure(self):
         """Runs before the members start."""

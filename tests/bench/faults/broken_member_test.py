@@ -17,6 +17,8 @@ import netns
 ROWS = ("restart-cut-off/follower", "staggered-restart/follower",
         "full-disk/follower", "full-disk/leader", "partition/follower", "partition/leader",
         "stalled-disk/follower", "stalled-disk/leader")
+# In these accidents etcd leaves a watch open and silent until the repair, and so does etcdd.
+WATCHES_MAY_WAIT = ("partition/", "stalled-disk/")
 
 
 class BrokenMemberTest(unittest.TestCase):
@@ -29,7 +31,8 @@ class BrokenMemberTest(unittest.TestCase):
         def run(row):
             logs = scratch / f"{time.strftime('%Y%m%dT%H%M%S')}-{row.replace('/', '-')}"
             return logs, isolated.run(logs, mode="check", row=row, program=member.etcdd_binary(),
-                                      clients=clients)
+                                      clients=clients,
+                                      watches_may_wait=row.startswith(WATCHES_MAY_WAIT))
 
         with concurrent.futures.ThreadPoolExecutor(len(ROWS)) as pool:
             for row, (logs, result) in zip(ROWS, pool.map(run, ROWS)):

@@ -127,12 +127,13 @@ class Run:
         require(not early, f"nothing fails before the accident: {early[:1]}")
         self.accident.begin()
         began = self.accident.began
-        time.sleep(max(0, began + drawn.seconds - time.time()))
+        seconds = self.accident.prelude_seconds + drawn.seconds
+        time.sleep(max(0, began + seconds - time.time()))
         survived = scene.victim.alive()
         self._repair()
         repaired = time.time() - began
-        require(repaired < drawn.seconds + 3, f"the repair is on time, not at {repaired:.0f} s")
-        time.sleep(drawn.seconds + RECOVERY_SECONDS - repaired)
+        require(repaired < seconds + 3, f"the repair is on time, not at {repaired:.0f} s")
+        time.sleep(seconds + RECOVERY_SECONDS - repaired)
         stopped = time.time()
         for client in clients:
             client.stop_calls()
@@ -149,7 +150,8 @@ class Run:
         require(lag < LAG_SECONDS_MAX, f"the CPUs suffice, but a call began {lag} s late")
         return {"counts": counts.count(journal, began, stopped, over, watched=watched,
                                        stored=Stored(scene), leases=leases),
-                "began": began, "seconds": drawn.seconds, "victim_ran": survived, "lag": lag}
+                "began": began, "seconds": drawn.seconds, "repaired": round(repaired, 1),
+                "victim_ran": survived, "lag": lag}
 
     def _wake_streams(self):
         """Releases the locks, and writes a last event for each watch."""
@@ -202,6 +204,8 @@ class Run:
             errors = {call["error"] for name in CALLS_IN_A_ROW
                       for call in self.journal.find("call", name)[-30:] if "error" in call}
             yield f"{failing()} keep failing: {errors}"
+            return
+        if self.job.watches_may_wait:
             return
         revision, watches = self.scene.put_watched(), self.journal.find("watch", "go-all watch")
         if not eventually(lambda: not self._behind(watches, revision), member.PATIENCE_SECONDS):

@@ -46,12 +46,11 @@ class Kill(Accident):
 
 
 class Stop(Kill):
-    """SIGTERM."""
-
-    seconds = (9, 40)  # etcd delays its exit by 7 s while watches are open
+    """SIGTERM. The duration counts from the exit, which etcd delays while watches are open."""
 
     def strike(self):
-        self.victim.signal(signal.SIGTERM)
+        self.victim.terminate()
+        self.prelude_seconds = time.time() - self.began
 
 
 class Pause(Kill):

@@ -96,12 +96,13 @@ absl::Status WriteTailAgain(Segment& tail, uint64_t end) {
 // Makes the tail ready to be written on. It is emptied behind its last record, and the space
 // reserved again: what a torn write left behind a zero length field must not be taken for records
 // once the data reaches it. What stands before is on the disk afterwards.
-absl::Status PrepareTail(const Options& options, Segment& segment, uint64_t end) {
+absl::Status PrepareTail(const Options& options, Segment& segment, uint64_t end,
+                         uint64_t free_bytes) {
   base::File& tail = *segment.file;
   ETCDD_RETURN_IF_ERROR(tail.Truncate(end));
   if (!options.unsafe_no_fsync) ETCDD_RETURN_IF_ERROR(WriteTailAgain(segment, end));
   ETCDD_RETURN_IF_ERROR(
-      ReserveSegment(tail, end, std::max(options.segment_bytes, end), FreeBytes(options)));
+      ReserveSegment(tail, end, std::max(options.segment_bytes, end), free_bytes));
   return options.unsafe_no_fsync ? absl::OkStatus() : tail.Sync();
 }
 
@@ -178,8 +179,9 @@ absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options o
 
   const std::string draft = base::JoinPath(dir, "first.tmp");
   const std::string path = base::JoinPath(dir, FormatSegmentName({}));
+  const uint64_t free_bytes = FreeBytes(options);
   ETCDD_ASSIGN_OR_RETURN(auto file,
-                         CreateSegmentFile(fs, draft, options.segment_bytes, FreeBytes(options)));
+                         CreateSegmentFile(fs, draft, options.segment_bytes, free_bytes));
   RecordEncoder encoder(0);
   encoder.AddCrc();
   encoder.AddMetadata(metadata);
@@ -192,6 +194,7 @@ absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options o
   segments.push_back({{}, path, std::move(file)});
   std::unique_ptr<Wal> wal(new Wal(fs, std::move(options), dir, std::string(metadata),
                                    std::move(segments), encoder.bytes(), encoder.crc()));
+  wal->NotePreallocated(PreallocatedEnd(0, wal->options_.segment_bytes, free_bytes));
   absl::Status status = fs.SyncDir(dir);
   if (status.ok()) status = wal->StartBackgroundWork();
   if (status.ok()) {
@@ -218,12 +221,16 @@ absl::StatusOr<Wal::Opened> Wal::Open(base::FileSystem& fs, Options options,
   ETCDD_ASSIGN_OR_RETURN(auto segments, OpenFrom(fs, dir, start.index, SegmentAccess::kAppend));
   ETCDD_ASSIGN_OR_RETURN(Replayed replayed,
                          ReplayAndRepair(fs, options, dir, start, segments, visit));
-  ETCDD_RETURN_IF_ERROR(PrepareTail(options, segments.back(), replayed.end.offset));
+  const uint64_t free_bytes = FreeBytes(options);
+  const uint64_t preallocated =
+      PreallocatedEnd(replayed.end.offset, options.segment_bytes, free_bytes);
+  ETCDD_RETURN_IF_ERROR(PrepareTail(options, segments.back(), replayed.end.offset, free_bytes));
   ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir));  // a cut may have ended before this sync
 
   Opened opened;
   opened.wal.reset(new Wal(fs, std::move(options), dir, replayed.summary.metadata,
                            std::move(segments), replayed.end.offset, replayed.end.crc));
+  opened.wal->NotePreallocated(preallocated);
   opened.wal->last_index_ = replayed.last_index;
   opened.wal->hard_state_ = replayed.summary.hard_state;
   ETCDD_RETURN_IF_ERROR(opened.wal->OpenSyncedEnd());

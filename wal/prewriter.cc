@@ -108,7 +108,10 @@ std::optional<Prewriter::Range> Prewriter::BeginStep() {
 absl::Status Prewriter::WriteZeros(const Range& range) {
   for (uint64_t at = range.begin; at < range.end;) {
     const uint64_t size = std::min(range.end - at, sizeof kZeros - at % sizeof kZeros);
-    ETCDD_RETURN_IF_ERROR(file_->WriteAt(at, std::string_view(kZeros, size)));
+    const absl::Status written = file_->WriteAt(at, std::string_view(kZeros, size));
+    // The sparse part of a file on a full disk. It reads as zeros all the same.
+    if (absl::IsResourceExhausted(written)) break;
+    ETCDD_RETURN_IF_ERROR(written);
     at += size;
   }
   // Its own sync, so that nobody else's has to carry these pages.

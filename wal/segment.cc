@@ -82,9 +82,13 @@ absl::StatusOr<std::vector<Segment>> OpenSegments(base::FileSystem& fs, const st
   return segments;
 }
 
-absl::Status ReserveSegment(base::File& file, uint64_t end, uint64_t bytes, uint64_t free_bytes) {
+uint64_t PreallocatedEnd(uint64_t end, uint64_t bytes, uint64_t free_bytes) {
   // The current segment and the next one share the grant.
-  const uint64_t reserved = std::min(bytes, end + base::DivideDisk(free_bytes).optional_bytes / 2);
+  return std::min(bytes, end + base::DivideDisk(free_bytes).optional_bytes / 2);
+}
+
+absl::Status ReserveSegment(base::File& file, uint64_t end, uint64_t bytes, uint64_t free_bytes) {
+  const uint64_t reserved = PreallocatedEnd(end, bytes, free_bytes);
   ETCDD_RETURN_IF_ERROR(file.Preallocate(reserved));
   return reserved < bytes ? file.Truncate(bytes) : absl::OkStatus();
 }

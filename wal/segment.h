@@ -53,8 +53,11 @@ absl::StatusOr<std::vector<Segment>> OpenSegments(base::FileSystem& fs, const st
                                                   const std::vector<SegmentName>& names,
                                                   SegmentAccess access);
 
-// Extends a file of `end` bytes to `bytes`. It preallocates at most an eighth of the disk's free
-// space, which the database needs too. The rest of the file is sparse.
+// How much of a file of `bytes` is preallocated if its data ends at `end`. It gets at most an
+// eighth of the disk's free space, which the database needs too.
+uint64_t PreallocatedEnd(uint64_t end, uint64_t bytes, uint64_t free_bytes);
+
+// Extends a file of `end` bytes to `bytes`. After PreallocatedEnd, it is sparse.
 absl::Status ReserveSegment(base::File& file, uint64_t end, uint64_t bytes, uint64_t free_bytes);
 
 // Makes (or empties) the file `path`, locked, with `bytes` reserved.

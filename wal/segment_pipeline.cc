@@ -55,6 +55,7 @@ absl::StatusOr<SegmentPipeline::Prepared> SegmentPipeline::State::Create(uint64_
   prepared.path = base::JoinPath(dir, absl::StrCat(number % 2, ".tmp"));
   const uint64_t free = disk_free_bytes ? disk_free_bytes() : UINT64_MAX;
   ETCDD_ASSIGN_OR_RETURN(prepared.file, CreateSegmentFile(fs, prepared.path, segment_bytes, free));
+  prepared.preallocated_end = PreallocatedEnd(0, segment_bytes, free);
   if (strand != nullptr && prewrite.chunk_bytes > 0) {
     ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(prepared.path, base::OpenMode::kReadWrite));
     prepared.prewriter =
@@ -113,6 +114,11 @@ void SegmentPipeline::Prewrite() {
     prewriter = state_->result->prewriter;
   }
   if (prewriter != nullptr) prewriter->Start();
+}
+
+uint64_t SegmentPipeline::preallocated_end() const {
+  absl::MutexLock lock(&state_->mutex);
+  return state_->result.ok() ? state_->result->preallocated_end : 0;
 }
 
 absl::StatusOr<SegmentPipeline::Prepared> SegmentPipeline::Take() {

@@ -25,6 +25,7 @@ class SegmentPipeline {
     std::string path;
     std::unique_ptr<base::File> file;      // locked
     std::shared_ptr<Prewriter> prewriter;  // null without a strand or when pre-writing is off
+    uint64_t preallocated_end = 0;
   };
 
   // `fs` and `strand` (may be null) must outlive the pipeline. Files in `dir` left over from an
@@ -41,6 +42,9 @@ class SegmentPipeline {
 
   // Begins to pre-write the file that is ready, if any. Cheap when begun before.
   void Prewrite();
+
+  // Of the file that is ready; 0 without one.
+  uint64_t preallocated_end() const;
 
   // Hands over the next file, waiting for it or making it now. The caller renames it away before
   // the call of Prepare after the next one.

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/disk/volume.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -21,6 +22,16 @@ namespace {
 // idle member does not write what it may never use.
 constexpr uint64_t kPrewriteNextPart = 4;
 constexpr uint64_t kPrewriteAheadBytes = 1 << 20;
+// A Save that goes beyond the end of a segment needs free space. Without that, a segment leaves
+// this part unused, if the prepared one has more.
+constexpr uint64_t kUnusedPart = 16;
+
+bool IsCutDue(const Options& options, uint64_t position, const SegmentPipeline& pipeline) {
+  if (position >= options.segment_bytes) return true;
+  const uint64_t unused = options.segment_bytes / kUnusedPart;
+  return position >= options.segment_bytes - unused && options.disk_free_bytes != nullptr &&
+         options.disk_free_bytes() < 2 * unused && pipeline.preallocated_end() > unused;
+}
 
 }  // namespace
 
@@ -52,6 +63,33 @@ absl::Status Wal::OpenSyncedEnd() {
 absl::Status Wal::NoteSyncedEnd() {
   if (synced_end_ == nullptr) return absl::OkStatus();
   return WriteSyncedEnd(*synced_end_, {end(), last_index_});
+}
+
+void Wal::NotePreallocated(uint64_t end) {
+  preallocated_end_ = end;
+  keeps_preallocation_ = base::KeepsPreallocation(*segments_.back().file, end);
+}
+
+absl::Status Wal::PreallocateRest() {
+  const uint64_t bytes = options_.segment_bytes;
+  if (preallocated_end_ >= bytes || options_.disk_free_bytes == nullptr ||
+      PreallocatedEnd(0, bytes, options_.disk_free_bytes()) < bytes) {
+    return absl::OkStatus();
+  }
+  const absl::Status status = segments_.back().file->Preallocate(bytes);
+  // A limit that the free space does not show, such as a quota, must not cost a call each Save.
+  NotePreallocated(bytes);
+  keeps_preallocation_ &= status.ok();
+  return absl::IsResourceExhausted(status) ? absl::OkStatus() : status;
+}
+
+Preallocation Wal::preallocation() const {
+  const uint64_t bytes = options_.segment_bytes;
+  if (!keeps_preallocation_ || !failed_.ok()) return {0, bytes};
+  // Appends reach the next segment only through the whole tail.
+  const uint64_t next = preallocated_end_ >= bytes ? pipeline_->preallocated_end() : 0;
+  const uint64_t tail = preallocated_end_ - std::min(preallocated_end_, position_);
+  return {tail + next - std::min(next, bytes / kUnusedPart), bytes};
 }
 
 absl::Status Wal::StartBackgroundWork() {
@@ -116,6 +154,7 @@ absl::StatusOr<bool> Wal::Save(const HardState& hard_state, absl::Span<const Ent
   const bool save_state = !hard_state.empty() && hard_state != hard_state_;
   if (entries.empty() && !save_state) return false;
 
+  if (absl::Status status = PreallocateRest(); !status.ok()) return Poison(std::move(status));
   bool needs_sync = !entries.empty();
   encoder_->AddEntries(entries);
   if (save_state) {
@@ -126,7 +165,7 @@ absl::StatusOr<bool> Wal::Save(const HardState& hard_state, absl::Span<const Ent
   if (!entries.empty()) last_index_ = entries.back().index;
   if (save_state) hard_state_ = hard_state;
 
-  if (position_ >= options_.segment_bytes) {
+  if (IsCutDue(options_, position_, *pipeline_)) {
     if (absl::Status status = Cut(); !status.ok()) return Poison(std::move(status));
     return false;
   }
@@ -220,6 +259,7 @@ absl::Status Wal::Cut() {
 
   segments_.push_back(std::move(segment));
   position_ = header_bytes;
+  NotePreallocated(next.preallocated_end);
   prewriter_ = std::move(next.prewriter);
   if (prewriter_ != nullptr) prewriter_->Start(zeros_pay);
   pipeline_->Prepare();

@@ -71,6 +71,13 @@ struct Options {
   std::function<void(uint64_t bytes)> on_write_bytes;  // each append
 };
 
+struct Preallocation {
+  // Appends of so many bytes need no free space, in the last segment and the prepared one. 0 where
+  // preallocation promises nothing (server/base/disk/volume.h).
+  uint64_t left_bytes = 0;
+  uint64_t segment_bytes = 0;
+};
+
 class Prewriter;
 class RecordEncoder;
 class SegmentPipeline;
@@ -119,6 +126,8 @@ class Wal {
   // in use (entry_reader.h).
   Place end() const;
 
+  Preallocation preallocation() const;
+
   // Makes everything appended durable.
   absl::Status Sync();
 
@@ -141,6 +150,9 @@ class Wal {
   Wal(base::FileSystem& fs, Options options, std::string dir, std::string metadata,
       std::vector<Segment> segments, uint64_t offset, uint32_t crc);
 
+  void NotePreallocated(uint64_t end);
+  // Preallocates the rest of a tail that was made on a short disk, once the disk has space.
+  absl::Status PreallocateRest();
   absl::Status StartBackgroundWork();
   absl::Status StopBackgroundWork();
   absl::Status CheckSave(const HardState& state, absl::Span<const EntryView> entries) const;
@@ -162,6 +174,8 @@ class Wal {
 
   std::vector<Segment> segments_;  // the locked ones, oldest first; the last one is the tail
   uint64_t position_ = 0;          // end of the tail's last record; multiple of 8; only grows
+  uint64_t preallocated_end_ = 0;  // of the tail
+  bool keeps_preallocation_ = false;
   uint64_t last_index_ = 0;
   HardState hard_state_;  // the last one saved
   absl::Status failed_;   // not OK: poisoned or closed

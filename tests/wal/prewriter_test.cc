@@ -316,6 +316,18 @@ TEST_F(PrewritingLogTest, AFailedBackgroundWritePoisonsTheLog) {
   EXPECT_FALSE(wal_->Sync().ok());
 }
 
+TEST_F(PrewritingLogTest, ZerosThatFindNoSpaceDoNoHarm) {
+  Create();
+  fs_.Inject({.op = FileOp::kWrite,
+              .path_part = "0000000000000000.wal",
+              .error = absl::ResourceExhaustedError("No space left on device")});
+  strand_.RunReady();
+  SaveAndSync({1, 7, 0}, MakeEntries(1, 70, 1, 1024));
+  Crash();
+  ASSERT_EQ(Reopen(), absl::OkStatus());
+  EXPECT_EQ(contents_.entries, MakeEntries(1, 70, 1, 1024));
+}
+
 // Found by the simulator (seed 896).
 TEST_F(PrewritingLogTest, ADiskThatWasFullForAWhileStopsNoCut) {
   Create();

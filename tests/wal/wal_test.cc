@@ -496,6 +496,43 @@ TEST(SegmentName, IsTwoHexNumbers) {
   }
 }
 
+class ShortDiskTest : public LogTest {
+ protected:
+  Options options() override {
+    Options options = LogTest::options();
+    options.disk_free_bytes = [this] { return free_bytes_; };
+    return options;
+  }
+  uint64_t PreallocatedEndOfLog() { return wal_->end().offset + wal_->preallocation().left_bytes; }
+
+  uint64_t free_bytes_ = UINT64_MAX;
+};
+
+TEST_F(ShortDiskTest, AppendsNeedNoSpaceUntilBothSegmentsAreUsedUp) {
+  Create();
+  EXPECT_EQ(PreallocatedEndOfLog(), 2 * segment_bytes_ - 4096);
+  free_bytes_ = 0;
+  fs_.SetCapacity(fs_.used_bytes());
+  uint64_t index = 0;
+  while (wal_->preallocation().left_bytes > 1024) {
+    ++index;
+    ASSERT_NO_FATAL_FAILURE(SaveAndSync({1, 7, 0}, MakeEntries(index, index, 1, 900)));
+  }
+  EXPECT_EQ(Segments().size(), 2u);
+  EXPECT_EQ(PreallocatedEndOfLog(), segment_bytes_);
+}
+
+TEST_F(ShortDiskTest, OnlyThePreallocatedPartCountsUntilSpaceReturns) {
+  free_bytes_ = 8 * 4096;
+  Create();
+  EXPECT_EQ(PreallocatedEndOfLog(), 4096u);
+  ASSERT_EQ(Reopen(), absl::OkStatus());
+  EXPECT_EQ(wal_->preallocation().left_bytes, 4096u);
+  free_bytes_ = UINT64_MAX;
+  SaveAndSync({1, 7, 0}, MakeEntries(1, 1, 1));
+  EXPECT_EQ(PreallocatedEndOfLog(), segment_bytes_);
+}
+
 TEST(SegmentName, SelectsTheLastThatReachesBackEnough) {
   const std::vector<SegmentName> all = {{3, 20}, {4, 35}, {5, 30}, {6, 50}};
   EXPECT_EQ(SelectSegments("/wal", all, 20)->front().seq, 3u);

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -12,6 +13,7 @@
 #include "server/base/disk/descriptor.h"
 #include "server/base/disk/disk_budget.h"
 #include "server/base/disk/files.h"
+#include "server/base/disk/permissions.h"
 #include "server/base/seccomp.h"
 
 namespace etcdd::base {
@@ -53,6 +55,20 @@ uint64_t VolumeFreeBytes(std::string path) {
     if (errno != ENOENT || ParentOf(path) == path) return UINT64_MAX;
   }
   return WritableBytes(disk);
+}
+
+bool KeepsPreallocation(const File& file, uint64_t bytes) {
+  const auto* const real = dynamic_cast<const SystemFile*>(&file);
+  if (real == nullptr) return true;
+  struct statfs disk {};
+  struct stat info {};
+  if (!MayCall(SYS_fstatfs) || fstatfs(real->descriptor(), &disk) != 0 ||
+      fstat(real->descriptor(), &info) != 0) {
+    return false;
+  }
+  const bool writes_in_place = disk.f_type == EXT4_SUPER_MAGIC || disk.f_type == XFS_SUPER_MAGIC ||
+                               disk.f_type == TMPFS_MAGIC;
+  return writes_in_place && static_cast<uint64_t>(info.st_blocks) * S_BLKSIZE >= bytes;
 }
 
 }  // namespace etcdd::base

@@ -42,6 +42,14 @@ struct BackendMemory {
   uint64_t write_buffer_bytes = 32ull << 20;
 };
 
+// The writes that are only in memory.
+struct MemtableUsage {
+  uint64_t all_bytes = 0;
+  // Of those whose flush has not begun. The backend writes no file for them below the maximum.
+  uint64_t active_bytes = 0;
+  uint64_t active_bytes_max = 0;
+};
+
 // A writer that must not block asks Backend::HasRoom again after this time.
 inline constexpr absl::Duration kRoomAwaited = absl::Milliseconds(2);
 
@@ -108,6 +116,8 @@ class Backend {
 
   // What the backend holds in memory: for reads, and because it is not on disk yet.
   virtual uint64_t MemoryBytes() const { return 0; }
+  // Never blocks.
+  virtual MemtableUsage Memtables() const { return {}; }
   // From now on. What is not on disk yet goes there soon when it is more.
   virtual void SetMemory(const BackendMemory& /*memory*/) {}
 };
@@ -146,6 +156,7 @@ class ForwardingBackend : public Backend {
   uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
   uint64_t UnmeasuredGarbageBytes() const override { return backend_->UnmeasuredGarbageBytes(); }
   uint64_t MemoryBytes() const override { return backend_->MemoryBytes(); }
+  MemtableUsage Memtables() const override { return backend_->Memtables(); }
   void SetMemory(const BackendMemory& memory) override { backend_->SetMemory(memory); }
 
  private:

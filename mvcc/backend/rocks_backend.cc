@@ -1,5 +1,6 @@
 #include "mvcc/backend/rocks_backend.h"
 
+#include <algorithm>
 #include <atomic>
 #include <utility>
 #include <vector>
@@ -190,6 +191,7 @@ class RocksBackend : public Backend {
         db_(std::move(db)),
         families_(families),
         memtables_(std::move(memtables)),
+        memtable_bytes_max_(db_->GetOptions(families_.key).write_buffer_size),
         cache_(std::move(cache)),
         health_(std::move(health)),
         space_(std::move(space)),
@@ -313,6 +315,11 @@ class RocksBackend : public Backend {
     return cache + Property(rocksdb::DB::Properties::kSizeAllMemTables) +
            Property(rocksdb::DB::Properties::kEstimateTableReadersMem);
   }
+  // RocksDB flushes when one family's memtable is full, or at 7/8 of the limit for all.
+  MemtableUsage Memtables() const override {
+    return {memtables_->memory_usage(), memtables_->mutable_memtable_memory_usage(),
+            std::min<uint64_t>(memtable_bytes_max_, memtables_->buffer_size() / 8 * 7)};
+  }
   void SetMemory(const BackendMemory& memory) override {
     memtables_->SetBufferSize(MemtablesBytesMax(memory));
     cache_->SetCapacity(memory.block_cache_bytes);
@@ -358,6 +365,7 @@ class RocksBackend : public Backend {
   const std::unique_ptr<rocksdb::DB> db_;
   const Families families_;
   const std::shared_ptr<rocksdb::WriteBufferManager> memtables_;
+  const uint64_t memtable_bytes_max_;
   const std::shared_ptr<rocksdb::Cache> cache_;
   const std::shared_ptr<Health> health_;
   const std::shared_ptr<RocksSpace> space_;

@@ -33,6 +33,7 @@ enum class ConditionKind : uint8_t {
   kQuotaExceeded,
   kClientMemoryFull,
   kTooManyConnections,
+  kDiskOutOfSpace,
   kDiskSlow,
   kDiskStallsRepeat,
   kCrashesRepeat,

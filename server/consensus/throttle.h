@@ -67,7 +67,8 @@ class Throttle {
   void OnApplied(absl::Span<const uint64_t> write_ids) { window_.OnApplied(write_ids); }
   // Drops what nobody waits for.
   void OnTick();
-  // Removes this member's waiting puts, and returns their ids. They have no effect.
+  // Removes this member's waiting puts, and returns their ids. They have no effect: raft has never
+  // had them, since a proposal that is sent again does not come back here.
   std::vector<uint64_t> TakeOwn();
 
   // Whether this proposal of this member, or an earlier one, still waits here.

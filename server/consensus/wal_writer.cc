@@ -15,7 +15,8 @@ WalWriter::WalWriter(Parts parts, std::unique_ptr<wal::Wal> wal, const LogStorag
     : parts_(std::move(parts)),
       storage_(storage),
       on_done_(std::move(on_done)),
-      wal_(std::move(wal)) {}
+      wal_(std::move(wal)),
+      preallocation_(wal_->preallocation()) {}
 
 void WalWriter::Add(raft::Message append) {
   waiting_entries_ += append.entries.size();
@@ -69,12 +70,14 @@ absl::Duration WalWriter::Wait() const {
 void WalWriter::Finish(Job& job) {
   busy_ = false;
   if (job.synced) last_sync_ = job.took;
+  preallocation_ = job.preallocation;
   on_done_(job);
 }
 
 void WalWriter::Run(Job& job) {
   const absl::Duration begin = parts_.clock->Monotonic();
   job.status = Write(job);
+  job.preallocation = wal_->preallocation();
   job.took = parts_.clock->Monotonic() - begin;
   if (parts_.job_seconds != nullptr) parts_.job_seconds->Observe(absl::ToDoubleSeconds(job.took));
 }

@@ -56,6 +56,7 @@ class WalWriter {
     std::vector<Saved> saved;
     bool synced = false;
     absl::Duration took;
+    wal::Preallocation preallocation;
   };
 
   // All pointers are borrowed and outlive the writer. The functions run on the thread of a job.
@@ -94,6 +95,8 @@ class WalWriter {
   absl::Duration Wait() const;
   // How long the last job with a sync took.
   absl::Duration last_sync() const { return last_sync_; }
+  // As the last job has left it.
+  const wal::Preallocation& preallocation() const { return preallocation_; }
 
  private:
   void Finish(Job& job);
@@ -122,6 +125,7 @@ class WalWriter {
   bool busy_ = false;
   absl::Duration began_;
   absl::Duration last_sync_;
+  wal::Preallocation preallocation_;
   base::Lifetime lifetime_;
 };
 

@@ -90,7 +90,8 @@ class Diagnosis {
   void TakeOwnConditions(const v1::MemberOverview& member) {
     const v1::Vitals& vitals = member.vitals();
     const auto is_part_of_full = [&vitals](const v1::Condition& each) {
-      return vitals.disk_is_full() && IsKind(each, kDiskAlmostFull);
+      return (vitals.disk_is_full() || vitals.disk_is_out_of_space()) &&
+             IsKind(each, kDiskAlmostFull);
     };
     for (v1::Condition each : vitals.conditions()) {
       if (is_part_of_full(each)) continue;
@@ -103,7 +104,8 @@ class Diagnosis {
       MergeCondition(each, overview_.mutable_conditions());
     }
     for (const v1::Condition& each : vitals.conditions()) {
-      if (is_part_of_full(each)) Add(kDiskFull, member.id(), each.detail());
+      if (!is_part_of_full(each)) continue;
+      Add(vitals.disk_is_full() ? kDiskFull : kDiskOutOfSpace, member.id(), each.detail());
     }
   }
 

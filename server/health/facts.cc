@@ -21,6 +21,7 @@ MemberFacts FactsFromReply(const v1::MemberOverview& member, uint64_t due_index)
   facts.is_behind = facts.reports_faults && vitals.applied_index() < due_index;
   facts.disk_is_stalled = vitals.disk_is_stalled();
   facts.disk_is_slow = vitals.disk_is_slow();
+  facts.disk_is_out_of_space = vitals.disk_is_out_of_space();
   facts.disk_is_full = vitals.disk_is_full();
   facts.key_memory_is_full = vitals.key_memory_is_full();
   facts.certificate_is_expired = vitals.certificate_is_expired();
@@ -49,6 +50,7 @@ void AddFaults(const base::Conditions& found, v1::Vitals* vitals) {
     return std::ranges::count(found, kind, &base::Condition::kind) > 0;
   };
   vitals->set_disk_is_slow(has(base::ConditionKind::kDiskSlow));
+  vitals->set_disk_is_out_of_space(has(base::ConditionKind::kDiskOutOfSpace));
   vitals->set_disk_is_full(has(base::ConditionKind::kDiskFull));
   vitals->set_key_memory_is_full(has(base::ConditionKind::kKeyMemoryFull));
   vitals->set_certificate_is_expired(has(base::ConditionKind::kCertificateExpired));

@@ -24,6 +24,13 @@ void SnapshotPolicy::Start(SnapshotPoint point) {
              {"local-member-snapshot-count", count_},
              {"snapshot-forced", IsForced(point.index)}});
   parts_.background->Post([this, alive = lifetime_.token(), point = std::move(point)]() mutable {
+    if (parts_.flush_fits != nullptr && !parts_.flush_fits(*point.backend)) {
+      return parts_.strand->Post([this, alive] {
+        if (!alive) return;
+        running_ = false;
+        is_postponed_ = true;
+      });
+    }
     ETCDD_FAILPOINT(backendBeforeFlush);
     absl::Status status = point.backend->Flush();
     ETCDD_FAILPOINT(backendAfterFlush);

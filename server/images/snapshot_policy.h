@@ -45,6 +45,9 @@ class SnapshotPolicy {
     // Deletes files that are no longer needed. Called on `background`, after the mark.
     std::function<void(uint64_t kept_segment_seq)> purge;
     std::function<void(const absl::Status&)> on_fatal;
+    // Whether the disk has space for the backend's flush. Called on `background`, right before it.
+    // Null: it always has.
+    std::function<bool(const mvcc::Backend&)> flush_fits = nullptr;
   };
 
   // `last_index`: of the newest snapshot on disk. `count`: --snapshot-count.
@@ -55,9 +58,11 @@ class SnapshotPolicy {
 
   // One is due as soon as `index` is applied, unless the last one holds that.
   void Require(uint64_t index) { required_ = std::max(required_, index); }
+  // None is due while this is set. A snapshot whose flush does not fit sets it, too.
+  void SetPostponed(bool is_postponed) { is_postponed_ = is_postponed; }
   // By the number of entries since the last one, or by their size.
   bool Due(uint64_t applied) const {
-    return !running_ && applied > last_index_ &&
+    return !running_ && !is_postponed_ && applied > last_index_ &&
            (applied > last_index_ + count_ || IsForced(applied) || loop_->IsSnapshotDue(applied));
   }
   // Takes a snapshot at `point`, which is applied and written to the backend. Requires: none is
@@ -76,6 +81,7 @@ class SnapshotPolicy {
   consensus::RaftLoop* loop_ = nullptr;
   uint64_t last_index_;
   bool running_ = false;
+  bool is_postponed_ = false;
   uint64_t required_ = 0;
   base::Lifetime lifetime_;
 };

@@ -47,6 +47,7 @@ etcdd_library(
     state/offline_applier.cc
     status/serving.cc
     status/serving_rules.cc
+    admission/disk_plan.cc
   HEADERS
     bcrypt_queue.h
     components.h
@@ -66,6 +67,7 @@ etcdd_library(
     request_id.h
     request_waiter.h
     admission/disk_guard.h
+    admission/disk_plan.h
     admission/index_guard.h
     admission/no_space_alarm.h
     admission/read_admission.h

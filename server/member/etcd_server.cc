@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "mvcc/backend/backend.h"
 #include "mvcc/watch/store_history.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/apply/quota.h"
@@ -14,6 +15,7 @@
 #include "server/config/config.h"
 #include "server/config/version.h"
 #include "server/member/admission/disk_guard.h"
+#include "server/member/admission/disk_plan.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/bootstrap_agreement.h"
 #include "server/member/cluster/leader_priority.h"
@@ -117,12 +119,15 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
                        options_.tick_interval, options_.RequestTimeout(), options_.joined_release,
                        options_.learners_max, options_.join_rules.has_value()});
   own_.leadership = std::make_unique<Leadership>(
-      Leadership::Parts{
-          parts_.strand, parts_.clock, &cluster(), &own_.network, own_.metrics, this,
-          [this](auto done) { own_.leases->WhenTimesAreHandedOver(std::move(done)); },
-          [this] { return own_.raft->Status(); }, [this] { return own_.apply->HeldByStorage(); },
-          [this](uint64_t id) { return own_.leader_priority->RankOf(id); },
-          [this](uint64_t id) { return !own_.overview->facts().Of(id).cannot_serve; }},
+      Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &own_.network, own_.metrics, this,
+                        [this](auto done) { own_.leases->WhenTimesAreHandedOver(std::move(done)); },
+                        [this] { return own_.raft->Status(); },
+                        [this] { return own_.apply->HeldByStorage(); },
+                        [this](uint64_t id) { return own_.leader_priority->RankOf(id); },
+                        [this](uint64_t id) {
+                          const MemberFacts& member = own_.overview->facts().Of(id);
+                          return !member.cannot_serve && !member.disk_is_out_of_space;
+                        }},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
                           options_.RequestTimeout()});
   own_.versions = std::make_unique<Versions>(
@@ -283,10 +288,16 @@ void EtcdServer::MakeRequestPath() {
 }
 
 void EtcdServer::MakePolicies(uint64_t snapshot_index) {
+  const auto flush_fits = [measure = parts_.measure_disks,
+                           free = parts_.database_free_bytes](const mvcc::Backend& backend) {
+    if (measure == nullptr) return true;
+    measure();
+    return FlushFits(free(), backend.Memtables().all_bytes);
+  };
   own_.snapshots = std::make_unique<SnapshotPolicy>(
       SnapshotPolicy::Parts{parts_.strand, parts_.background, parts_.save_snapshot,
                             parts_.purge_files,
-                            [this](const absl::Status& status) { Fail(status); }},
+                            [this](const absl::Status& status) { Fail(status); }, flush_fits},
       options_.snapshot_count, snapshot_index);
   own_.snapshots->set_raft_loop(own_.raft.get());
   const auto state_to_send = [this]() -> absl::StatusOr<SnapshotPoint> {
@@ -308,7 +319,7 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
   own_.defragmenter = std::make_unique<Defragmenter>(Defragmenter::Parts{
       parts_.strand, &store(), [this] { return has_leader(); },
       [this](Defragmenter::Done done) { LinearizableRead(std::move(done)); }, when_removed});
-  own_.disk_guard = std::make_unique<DiskGuard>(this, &own_);
+  MakeDiskGuard();
   own_.no_space = std::make_unique<NoSpaceAlarm>(
       NoSpaceAlarm::Parts{parts_.clock, &options_, &alarms(), &cluster(), own_.quota.get(),
                           &own_.memory->index_guard(), this, own_.disk_guard.get(), &store()});
@@ -350,10 +361,37 @@ ServingFacts EtcdServer::GatherServingFacts() const {
           .memory_is_full = memory().index_guard().state() >= IndexGuard::State::kRefusingLeases};
 }
 
+void EtcdServer::MakeDiskGuard() {
+  const auto purge_files = [this] {
+    parts_.background->Post(
+        [purge = parts_.purge_files, seq = own_.raft->first_segment_seq()] { purge(seq); });
+  };
+  const auto take_due_snapshot = [this] {
+    if (own_.apply->suspended() || own_.installer->installing() || store().holds_writes()) return;
+    if (own_.snapshots->Due(applied_index())) own_.snapshots->Start(own_.events->PresentState());
+  };
+  const auto fail_unsent = [this](uint64_t id, absl::Status status) {
+    apply::ApplyResult refusal;
+    refusal.status = std::move(status);
+    own_.proposals->Finish(id, std::move(refusal), parts_.clock->Monotonic());
+  };
+  const bool measures = parts_.measure_disks != nullptr;
+  own_.disk_guard = std::make_unique<DiskGuard>(
+      DiskGuard::Parts{
+          parts_.clock, &own_.metrics->registry, own_.state.get(), own_.apply.get(),
+          own_.raft.get(), own_.snapshots.get(), &own_.overview->facts(),
+          measures ? parts_.disk_free_bytes : nullptr, parts_.database_free_bytes, purge_files,
+          take_due_snapshot,
+          [this](base::Task done) { own_.leadership->HandOver(std::move(done)); },
+          [this](base::Task done) { own_.no_space->Raise(/*cost=*/0, std::move(done)); },
+          fail_unsent},
+      DiskGuard::Options{own_.identity.member_id, options_.timeouts().Question()});
+}
+
 bool EtcdServer::CanLead() const {
   const absl::Duration disk_wait = std::max(own_.raft->WalWait(), own_.apply->HeldByStorage());
   return serving().obstacle() == Obstacle::kNone && !is_learner() && !NeverCampaigns(options_) &&
-         !own_.disk_guard->is_full() && disk_wait < options_.timeouts().election / 2;
+         !own_.disk_guard->is_out_of_space() && disk_wait < options_.timeouts().election / 2;
 }
 
 // Older programs apply their own limit to an addition, and count every learner.

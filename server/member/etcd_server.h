@@ -72,6 +72,7 @@ class EtcdServer final : public LocalMember {
   void MakeApplyLoop(uint64_t index, uint64_t log_term);
   void MakeRequestPath();
   void MakePolicies(uint64_t snapshot_index);
+  void MakeDiskGuard();
   // Gauges are read on the strand, for each request of /metrics.
   void AddGauges();
   void FastForwardElection();

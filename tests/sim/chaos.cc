@@ -167,12 +167,18 @@ void Chaos::SlowDisk() {
   world_->PostAfter(Up(kSlowMax), [member] { member->disk().EndSlowness(); });
 }
 
-// A write that does not fit ends the member; then somebody makes room.
+// The member measures it and goes on in its preallocated space, or a write that does not fit ends
+// it. Then somebody makes room.
 void Chaos::FullDisk() {
   SimMember* const member = RandomRunning();
   if (member == nullptr) return;
-  Note(member, "full disk");
-  member->disk().SetRoom(random_->Uniform(4096));
+  if (const uint64_t bytes = random_->Uniform(4096); bytes % 2 == 0) {
+    Note(member, "full disk");
+    member->disk().SetRoom(bytes);
+  } else {
+    Note(member, "other files fill the disk");
+    member->disk().Fill(/*memtable_bytes=*/16 * bytes);
+  }
   world_->PostAfter(Up(kFullMax), [member] { member->disk().Repair(); });
 }
 

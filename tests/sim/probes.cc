@@ -49,6 +49,7 @@ constexpr const char* kExpected[] = {
     "message refused by the wrong member",
     "question answered by a foreign server",
     "question refused by the wrong member",
+    "other files fill the disk",
     "partition",
     "paused",
     "power off",

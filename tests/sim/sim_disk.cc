@@ -90,6 +90,11 @@ class OpenedBackend final : public mvcc::PlainBackend {
     ETCDD_CHECK_MSG(HasRoom() || !scheduler_->OnLoop(), "the loop blocks on full memtables");
     absl::Duration& first_end = *std::ranges::min_element(flush_ends_);
     scheduler_->Charge(std::max(first_end - scheduler_->Now(), absl::ZeroDuration()));
+    if (const std::optional<uint64_t> room = disk_->memtable_room()) {
+      bytes_since_fill_ += batch.bytes();
+      return bytes_since_fill_ <= *room ? backend_->Write(batch) : FlushFailure();
+    }
+    bytes_since_fill_ = 0;
     memtable_bytes_ += batch.bytes();
     if (memtable_bytes_ >= (disk_->sound() ? kMemtableBytes : kTinyMemtableBytes)) {
       memtable_bytes_ = 0;
@@ -107,7 +112,12 @@ class OpenedBackend final : public mvcc::PlainBackend {
   absl::Status Flush() override {
     scheduler_->Charge(disk_->DrawFlushTime());
     ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
-    return backend_->Flush();
+    return disk_->memtable_room().has_value() ? FlushFailure() : backend_->Flush();
+  }
+  mvcc::MemtableUsage Memtables() const override {
+    const std::optional<uint64_t> room = disk_->memtable_room();
+    if (!room.has_value()) return {};
+    return {bytes_since_fill_, bytes_since_fill_, *room};
   }
   void CompactHint(uint64_t deleted_bytes) override { backend_->CompactHint(deleted_bytes); }
   void WhenCompacted(Compacted done) override { backend_->WhenCompacted(std::move(done)); }
@@ -116,9 +126,14 @@ class OpenedBackend final : public mvcc::PlainBackend {
   uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
 
  private:
+  static absl::Status FlushFailure() {
+    return absl::ResourceExhaustedError("flush: No space left on device");
+  }
+
   Scheduler* const scheduler_;
   SimDisk* const disk_;
   mvcc::MemBackend* const backend_;
+  uint64_t bytes_since_fill_ = 0;
   uint64_t memtable_bytes_ = 0;
   std::array<absl::Duration, kFlushingMemtablesMax> flush_ends_;
 };
@@ -333,6 +348,12 @@ void SimDisk::SetRoom(uint64_t bytes) {
   files_->SetCapacity(files_->used_bytes() + bytes);
 }
 
+void SimDisk::Fill(uint64_t memtable_bytes) {
+  SetRoom(0);
+  Limit(put_rate_, 0);
+  memtable_room_ = memtable_bytes;
+}
+
 void SimDisk::Repair() {
   if (full_ || faulty_) repaired_at_ = scheduler_->Now();
   full_ = false;
@@ -341,6 +362,7 @@ void SimDisk::Repair() {
   files_->ClearFaults();
   files_->PowerOffAfter(std::numeric_limits<uint64_t>::max());
   put_rate_ = free_bytes_ = UINT64_MAX;
+  memtable_room_.reset();
   EndSlowness();
   rotten_ = nullptr;
 }

@@ -70,7 +70,7 @@ class SimDisk final : public base::FileSystem {
   void StallFlushes(absl::Duration duration);
   bool flushes_stalled() const { return scheduler_->Now() < flushes_stalled_until_; }
   // Until Repair, the backends ask for this rate of puts, and the member measures so much free
-  // space. No write fails for that.
+  // space. No write fails for that, and the memtables count as full.
   void Limit(uint64_t put_bytes_per_second, uint64_t free_bytes) {
     put_rate_ = put_bytes_per_second;
     free_bytes_ = free_bytes;
@@ -95,6 +95,10 @@ class SimDisk final : public base::FileSystem {
   void FailSoon(testing::FileFault fault);
   void LosePowerAfter(uint64_t writes);
   void SetRoom(uint64_t bytes);  // so much more fits on the disk
+  // Other files take all free space, and the member measures that. No file can grow, and each flush
+  // fails. So does a write to a backend after `memtable_bytes` more.
+  void Fill(uint64_t memtable_bytes);
+  std::optional<uint64_t> memtable_room() const { return memtable_room_; }
   void Repair();
   // Something of the above may be the cause of an error, also of one that is told only now.
   bool troubled() const {
@@ -176,6 +180,7 @@ class SimDisk final : public base::FileSystem {
   uint64_t mishaps_ = 0;
   uint64_t put_rate_ = UINT64_MAX;
   uint64_t free_bytes_ = UINT64_MAX;
+  std::optional<uint64_t> memtable_room_;  // from Fill until Repair
   std::unique_ptr<testing::FaultFileSystem> files_;
   std::map<int, mvcc::MemBackend> backends_;  // by the number in the directory's file CURRENT
   int last_backend_ = 0;

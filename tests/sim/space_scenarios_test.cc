@@ -21,9 +21,14 @@ class SpaceScenario : public Scenario {
     settings->log = {};
     settings->flags.snapshot_count_entries = 10'000;
   }
+  static void FrequentSnapshots(MemberSettings* settings) {
+    SmallLogs(settings);
+    settings->segment_bytes = 64 * kValueBytes;
+  }
   static void Slow(SimMember* member, uint64_t puts_per_second) {
     member->disk().Limit(puts_per_second * kValueBytes, UINT64_MAX);
   }
+  // The memtables are full too, so the member cannot store the next put.
   static void FillDisk(SimMember* member) { member->disk().Limit(UINT64_MAX, 0); }
   static void ExpectCondition(SimMember* member, const std::string& name) {
     EXPECT_THAT(ConditionsOfFaults(*member),
@@ -43,6 +48,15 @@ class SpaceScenario : public Scenario {
   }
   void ExpectRedirection(SimMember* member) {
     EXPECT_EQ(sim_->Ask(member, NextPut()).error, "there is no connection available");
+  }
+  void PutOneByOne(SimMember* member, int count) {
+    for (; count > 0; --count) ASSERT_EQ(sim_->Ask(member, NextPut()).error, "") << sent_;
+  }
+  // Returns the error of the first put that fails.
+  std::string PutUntilRefused(SimMember* member) {
+    std::string error;
+    for (int i = 0; i < 1000 && error.empty(); ++i) error = sim_->Ask(member, NextPut()).error;
+    return error;
   }
   bool HasAlarm() { return Leader()->server().alarms().Active(apply::kAlarmNoSpace); }
 
@@ -92,6 +106,108 @@ TEST_F(SpaceScenario, ASlowedFollowerFallsBehindAndStillVotes) {
   Cut(leader, true);
   EXPECT_TRUE(RunUntil(absl::Seconds(5), [&] { return slow->server().raft_term() > term; }));
   Finish();
+}
+
+// The puts pass several due snapshots, and the end of a WAL file.
+TEST_F(SpaceScenario, AMemberServesFromItsPreallocatedWalUntilThatIsUsedUp) {
+  for (const bool leads : {false, true}) {
+    Start(3, FrequentSnapshots);
+    RunFor(absl::Seconds(5));
+    SimMember* const full = leads ? Leader() : Follower();
+    const auto life = full->life();
+    full->disk().Fill(/*memtable_bytes=*/1 << 20);
+    RunFor(absl::Milliseconds(500));
+    EXPECT_FALSE(full->server().is_leader());
+    PutOneByOne(full, 90);
+    RunFor(absl::Seconds(20));
+    ExpectCondition(full, "disk_out_of_space");
+    Grant(full, 7, 5);
+    Get(full, "k");
+    EXPECT_NE(PutUntilRefused(full), "");
+    RunFor(absl::Seconds(5));
+    ExpectRedirection(full);
+    ExpectCondition(full, "disk_full");
+    EXPECT_FALSE(HasAlarm());
+    full->disk().Repair();
+    RunFor(absl::Seconds(1));
+    PutOneByOne(full, 200);
+    EXPECT_EQ(full->life(), life);
+    Finish();
+  }
+}
+
+TEST_F(SpaceScenario, PutsStopBeforeTheMemtableIsFull) {
+  Start(3, FrequentSnapshots);
+  RunFor(absl::Seconds(5));
+  SimMember* const full = Follower();
+  const auto life = full->life();
+  full->disk().Fill(/*memtable_bytes=*/30 * kValueBytes);
+  RunFor(absl::Milliseconds(500));
+  PutOneByOne(full, 10);
+  SendPuts(Leader(), 50);
+  RunFor(absl::Seconds(10));
+  EXPECT_EQ(taken_, 50);
+  ExpectCondition(full, "disk_full");
+  EXPECT_EQ(full->life(), life);
+  Finish();
+}
+
+TEST_F(SpaceScenario, AllMembersServeWithoutFreeSpaceAndThenRaiseTheAlarm) {
+  for (const int members : {1, 3}) {
+    Start(members, FrequentSnapshots);
+    Put(Leader(), "old", "v");
+    for (SimMember* const each : sim_->cluster().Active()) each->disk().Fill(60 * kValueBytes);
+    RunFor(absl::Seconds(10));
+    const uint64_t term = Leader()->server().raft_term();
+    PutOneByOne(&member(0), 30);
+    RunFor(absl::Seconds(20));
+    EXPECT_EQ(Leader()->server().raft_term(), term);
+    EXPECT_FALSE(HasAlarm());
+    EXPECT_NE(PutUntilRefused(Leader()), "");
+    RunFor(absl::Seconds(15));
+    for (SimMember* const each : sim_->cluster().Active()) ExpectRefusal(each);
+    Delete(Leader(), "old");
+    for (SimMember* const each : sim_->cluster().Active()) each->disk().Repair();
+    RunFor(absl::Seconds(5));
+    PutOneByOne(&member(0), 1);
+    Finish();
+  }
+}
+
+TEST_F(SpaceScenario, WritesToThePreallocatedWalSurviveACrashOfAllMembers) {
+  for (const CrashKind kind : {CrashKind::kKill, CrashKind::kPowerOff}) {
+    Start(3, FrequentSnapshots);
+    for (SimMember* const each : sim_->cluster().Active()) each->disk().Fill(1 << 20);
+    RunFor(absl::Seconds(10));
+    PutOneByOne(Leader(), 90);
+    const int64_t revision = Get(Leader(), "k").revision;
+    for (int i = 0; i < 3; ++i) Crash(&member(i), kind);
+    for (int i = 0; i < 3; ++i) Restart(&member(i));
+    RunFor(absl::Seconds(5));
+    for (int i = 0; i < 3; ++i) member(i).disk().Repair();
+    RunFor(absl::Seconds(10));
+    for (int i = 0; i < 3; ++i) EXPECT_EQ(Get(&member(i), "k").revision, revision);
+    Finish();
+  }
+}
+
+TEST_F(SpaceScenario, AMemberWithoutFreeSpaceIsNeitherChosenNorPreferredAsLeader) {
+  for (const int nth : {0, 1}) {
+    Start(3, LongLogs);
+    SimMember* const preferred = Follower(nth);
+    SimMember* const other = Follower(1 - nth);
+    Crash(preferred);
+    preferred->settings().flags.leader_priority = 1;
+    Restart(preferred);
+    preferred->disk().Fill(1 << 20);
+    const uint64_t term = other->server().raft_term();
+    RunFor(absl::Seconds(30));
+    Leader()->disk().Fill(1 << 20);
+    RunFor(absl::Seconds(10));
+    EXPECT_TRUE(other->server().is_leader());
+    EXPECT_EQ(other->server().raft_term(), term + 1);
+    Finish();
+  }
 }
 
 TEST_F(SpaceScenario, TheOthersGoOnWithoutOneFullMember) {

@@ -10,24 +10,18 @@
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/retry_elsewhere.h"
+#include "server/consensus/raft_loop.h"
 #include "server/consensus/throttle.h"
 #include "server/health/facts.h"
-#include "server/images/snapshot_installer.h"
-#include "server/member/admission/no_space_alarm.h"
-#include "server/member/local_member.h"
-#include "server/member/member_events.h"
-#include "server/member/proposals.h"
-#include "server/member/status/overview.h"
+#include "server/images/snapshot_policy.h"
+#include "server/member/state/apply_loop.h"
+#include "server/member/state/replicated_state.h"
 
 namespace etcdd::server {
 namespace {
 
 // About what a record takes beside its key and value. A compaction writes as much to delete it.
 constexpr uint64_t kDiskBytesPerRecord = 32;
-// A disk that cannot take a put of this size is full, also if none waits.
-constexpr uint64_t kCapacityBytesMin = 256 << 10;
-// Puts wait so long before they are refused. A purge or the cleanup may be about to free space.
-constexpr absl::Duration kSpaceAwaited = absl::Seconds(2);
 constexpr absl::Duration kSlowdownShownFor = absl::Seconds(5);
 
 }  // namespace
@@ -40,198 +34,186 @@ bool EntryHasPuts(std::string_view entry) {
   return txn && apply::TxnCost(txn->as<etcdserverpb::TxnRequest>()) > 0;
 }
 
-DiskGuard::DiskGuard(LocalMember* member, Components* own) : member_(*member), own_(*own) {
-  base::Metrics& metrics = own_.metrics->registry;
-  metrics.AddGaugeFunction(
+DiskGuard::DiskGuard(Parts parts, const Options& options)
+    : parts_(std::move(parts)), options_(options) {
+  parts_.metrics->AddGaugeFunction(
       "etcdd_disk_full", "1 while the member refuses puts because its disk is full, else 0.", {},
       [this, alive = lifetime_.token()] { return alive && is_full() ? 1.0 : 0.0; });
-  metrics.AddGaugeFunction(
+  parts_.metrics->AddGaugeFunction(
       "etcdd_put_limit_bytes_per_second",
       "The rate to which puts are slowed while the database removes garbage; 0: none wait.", {},
       [this, alive = lifetime_.token()] { return alive ? static_cast<double>(slowed_to_) : 0.0; });
 }
 
 void DiskGuard::OnTick() {
-  UpdateGrants();
-  const uint64_t capacity = std::min(database_.put_bytes, fuller_.put_bytes);
   NoteSlowdown();
-  UpdateFull(capacity);
-  if (short_since_ != absl::InfiniteDuration()) {
-    // A snapshot may free a WAL file, but its flush must fit.
-    const uint64_t unflushed = UnflushedBytes();
-    if (unflushed > kCapacityBytesMin && unflushed < fuller_.copy_bytes) RequireSnapshot();
-  }
-  const uint64_t allowed = full_.has_value() ? RefusePuts(*full_) : MakeSpace(capacity);
-  own_.raft->LimitPuts(member_.backend().PutBytesPerSecondMax(), allowed);
-}
+  MeasureSpace();
+  if (throttle_has_overdraft_) status_.overdraft_bytes = parts_.raft->throttle().allowed_bytes();
+  MoveTo(NextDiskStatus(status_, Facts()));
+  if (is_full()) RefuseWaitingPuts();
 
-uint64_t DiskGuard::FreeBytes() const {
-  if (own_.host.measure_disks == nullptr) return UINT64_MAX;
-  return std::min(own_.host.disk_free_bytes(), own_.host.database_free_bytes());
-}
-
-std::string DiskGuard::DescribeDisk() const {
-  const bool is_wal = own_.host.disk_free_bytes() < own_.host.database_free_bytes();
-  return absl::StrCat("the disk of the ", is_wal ? "WAL" : "data directory", " has ",
-                      base::ShortSize(FreeBytes()), " free");
-}
-
-bool DiskGuard::OthersHaveQuorum() const {
-  const ClusterFacts& facts = own_.overview->facts();
-  int majority = 0;
-  for (const MemberFacts& each : facts.members) {
-    if (each.is_learner) continue;
-    const bool has_space = each.id == own_.identity.member_id
-                               ? short_since_ == absl::InfiniteDuration()
-                               : !each.disk_is_full;
-    majority += each.is_reachable && has_space ? 1 : -1;
-  }
-  return majority > 0 || !facts.is_known();
+  const DiskFacts facts = Facts();
+  SteerSnapshots(DecideSnapshot(status_.state, facts));
+  if (ShouldTransferLeadership(status_.state, facts)) TransferLeadership();
+  if (DecideAlarm(status_, facts) == AlarmNeed::kNow) parts_.raise_alarm([] {});
+  const uint64_t allowed = AllowedPutBytes(status_, facts);
+  throttle_has_overdraft_ = is_full() && allowed > 0;
+  parts_.raft->LimitPuts(parts_.state->backend()->PutBytesPerSecondMax(), allowed);
 }
 
 bool DiskGuard::NeedsAlarm() const {
-  if (!is_full() || member_.is_learner()) return false;
-  return !OthersHaveQuorum() || (member_.is_leader() && member_.raft_term() == tried_term_);
-}
-
-bool DiskGuard::MayRaiseAlarm() const {
-  if (!full_.has_value() || !NeedsAlarm()) return false;
-  if (member_.is_leader()) return true;
-  // The alarm is of no use while this member cannot store the entries before it.
-  if (own_.raft->IsBacklog(member_.applied_index() + 1)) return false;
-  const consensus::Throttle& throttle = own_.raft->throttle();
-  return throttle.next_bytes() == 0 ||
-         (throttle.MemoryBytes() < full_->overdraft_bytes &&
-          !own_.overview->facts().Of(own_.identity.member_id).is_behind);
+  return is_full() && DecideAlarm(status_, Facts()) != AlarmNeed::kNone;
 }
 
 void DiskGuard::Refuse(absl::AnyInvocable<void(absl::Status)> done) {
   auto answer = [this, done = std::move(done)]() mutable {
-    done(member_.alarms().Active(apply::kAlarmNoSpace) ? base::ApiError(base::ErrorId::kNoSpace)
-                                                       : base::RetryElsewhere());
+    const bool has_alarm = parts_.state->alarms().Active(apply::kAlarmNoSpace);
+    done(has_alarm ? base::ApiError(base::ErrorId::kNoSpace) : base::RetryElsewhere());
   };
-  if (!MayRaiseAlarm()) return answer();
-  own_.no_space->Raise(/*cost=*/0, std::move(answer));
+  if (DecideAlarm(status_, Facts()) != AlarmNeed::kNow) return answer();
+  parts_.raise_alarm(std::move(answer));
+}
+
+uint64_t DiskGuard::pinned_bytes_max() const {
+  return base::DivideDisk(space_.database_free_bytes, space_.demands).pinned_bytes;
 }
 
 bool DiskGuard::IsLeftBehind(uint64_t member_id) const {
-  const MemberFacts& facts = own_.overview->facts().Of(member_id);
-  return facts.disk_is_full && facts.is_behind && OthersHaveQuorum();
+  const MemberFacts& member = parts_.cluster->Of(member_id);
+  return member.disk_is_full && member.is_behind &&
+         QuorumStoresPuts(status_.state, SummarizeVoters(*parts_.cluster, options_.member_id));
 }
 
-void DiskGuard::UpdateGrants() {
-  const mvcc::Store& store = member_.store();
+void DiskGuard::Report(base::Conditions* out) const {
+  using enum base::ConditionKind;
+  if (is_out_of_space()) out->push_back({is_full() ? kDiskFull : kDiskOutOfSpace, DescribeDisk()});
+  if (slowed_to_ == 0) return;
+  out->push_back(
+      {kPutsSlowed, absl::StrCat("the limit is ", base::ShortSize(slowed_to_), " a second")});
+}
+
+// --- Facts ---------------------------------------------------------------------------------------
+
+void DiskGuard::MeasureSpace() {
+  const mvcc::Store& store = parts_.state->store();
+  const mvcc::Backend& backend = *parts_.state->backend();
   const uint64_t record_bytes = kDiskBytesPerRecord * store.records();
-  const uint64_t live_bytes = member_.backend().SizeInUseBytes();
+  const uint64_t live_bytes = backend.SizeInUseBytes();
   // A delete writes each key, and the cleanup copies it. Keys may be compressed on the disk.
   const uint64_t key_bytes = std::min(store.stats().key_bytes, live_bytes);
   const uint64_t data = store.UsageOf({}).all_bytes() + record_bytes;
   least_data_bytes_ = std::min(least_data_bytes_, data);
-  const auto& free = own_.host.database_free_bytes;
-  database_ =
-      base::DivideDisk(free ? free() : UINT64_MAX, {.delete_bytes = 2 * key_bytes + record_bytes,
-                                                    .grown_bytes = data - least_data_bytes_,
-                                                    .live_bytes = live_bytes});
-  if (database_.has_plenty) least_data_bytes_ = data;
-  fuller_ = base::DivideDisk(FreeBytes());
+  const wal::Preallocation wal = parts_.raft->wal_preallocation();
+  const mvcc::MemtableUsage memtables = backend.Memtables();
+  space_ = {
+      .wal_free_bytes = parts_.wal_free_bytes ? parts_.wal_free_bytes() : UINT64_MAX,
+      .database_free_bytes = parts_.database_free_bytes ? parts_.database_free_bytes() : UINT64_MAX,
+      .demands = {.delete_bytes = 2 * key_bytes + record_bytes,
+                  .grown_bytes = data - least_data_bytes_,
+                  .live_bytes = live_bytes},
+      .wal_left_bytes = wal.left_bytes,
+      .wal_segment_bytes = wal.segment_bytes,
+      .memtables_bytes = memtables.all_bytes,
+      .active_memtable_bytes = memtables.active_bytes,
+      .active_memtable_bytes_max = memtables.active_bytes_max};
+  if (base::DivideDisk(space_.database_free_bytes, space_.demands).has_plenty) {
+    least_data_bytes_ = data;
+  }
 }
 
-uint64_t DiskGuard::UnflushedBytes() const {
-  return own_.raft->FileBytesFrom(own_.snapshots->last_index() + 1) +
-         own_.raft->node().UnstableBytes();
+DiskFacts DiskGuard::Facts() const {
+  consensus::RaftLoop& loop = *parts_.raft;
+  const raft::RawNode& node = loop.node();
+  const auto bytes_after = [&](uint64_t index) {
+    return loop.FileBytesFrom(index + 1) + node.UnstableBytes();
+  };
+  const uint64_t applied = parts_.apply->index();
+  const uint64_t snapshot = parts_.snapshots->last_index();
+  return {.now = parts_.clock->Monotonic(),
+          .overview_interval = options_.overview_interval,
+          .space = space_,
+          .log = {.snapshot_index = snapshot,
+                  .applied_index = applied,
+                  .committed_index = node.committed(),
+                  .last_index = node.last_index(),
+                  .bytes_after_snapshot = bytes_after(snapshot),
+                  // The files are counted in whole pieces.
+                  .bytes_after_applied = applied < node.last_index() ? bytes_after(applied) : 0,
+                  .next_put_bytes = loop.throttle().next_bytes(),
+                  .waiting_bytes = loop.throttle().MemoryBytes(),
+                  .applies_backlog = loop.IsBacklog(applied + 1)},
+          .voters = SummarizeVoters(*parts_.cluster, options_.member_id),
+          .is_leader = node.state() == raft::StateType::kLeader,
+          .is_learner = node.IsLearner(),
+          .has_tried_transfer = node.term() == tried_term_,
+          .has_alarm = parts_.state->alarms().Active(apply::kAlarmNoSpace)};
 }
 
-void DiskGuard::RequireSnapshot() {
-  SnapshotPolicy& snapshots = *own_.snapshots;
-  const uint64_t applied = member_.applied_index();
-  if (applied <= snapshots.last_index()) return;
-  if (required_snapshot_ <= snapshots.last_index()) required_snapshot_ = applied;
+std::string DiskGuard::DescribeDisk() const {
+  const bool is_wal = space_.wal_free_bytes < space_.database_free_bytes;
+  return absl::StrCat("the disk of the ", is_wal ? "WAL" : "data directory", " has ",
+                      base::ShortSize(is_wal ? space_.wal_free_bytes : space_.database_free_bytes),
+                      " free");
+}
+
+// --- Decisions -----------------------------------------------------------------------------------
+
+void DiskGuard::MoveTo(const DiskStatus& next) {
+  if (std::exchange(status_, next).state == next.state) return;
+  tried_term_ = 0;
+  switch (next.state) {
+    case DiskState::kHasSpace:
+      if (!std::exchange(has_warned_, false)) break;
+      ETCDD_LOG(kInfo, "the disk has free space again",
+                {{"free-bytes", std::min(space_.wal_free_bytes, space_.database_free_bytes)}});
+      break;
+    case DiskState::kShort:
+    case DiskState::kAwaitsSpace:
+      parts_.purge_files();
+      break;
+    case DiskState::kOutOfSpace:
+      has_warned_ = true;
+      ETCDD_LOG(kWarn, "the disk is full; this member goes on in its preallocated WAL",
+                {{"error", DescribeDisk()}});
+      break;
+    case DiskState::kFull:
+      has_warned_ = true;
+      ETCDD_LOG(kWarn, "the disk is full; this member refuses puts until it has free space",
+                {{"error", DescribeDisk()}});
+      break;
+  }
+}
+
+void DiskGuard::SteerSnapshots(SnapshotNeed need) {
+  SnapshotPolicy& snapshots = *parts_.snapshots;
+  snapshots.SetPostponed(need == SnapshotNeed::kPostpone);
+  if (need != SnapshotNeed::kNow) return;
+  // One that is under way may be enough.
+  if (required_snapshot_ <= snapshots.last_index()) required_snapshot_ = parts_.apply->index();
   snapshots.Require(required_snapshot_);
-  const bool is_busy =
-      own_.apply->suspended() || own_.installer->installing() || member_.store().holds_writes();
-  if (!is_busy && snapshots.Due(applied)) snapshots.Start(own_.events->PresentState());
+  parts_.take_due_snapshot();
 }
 
-void DiskGuard::UpdateFull(uint64_t capacity_bytes) {
-  const absl::Duration now = member_.clock().Monotonic();
-  const uint64_t needed = std::max(kCapacityBytesMin, own_.raft->throttle().next_bytes());
-  if (full_.has_value()) {
-    if (now - short_since_ > kRefusalRemembered) full_->refused_bytes = 0;
-    // With a margin, or the next put would fill it again.
-    if (capacity_bytes < 2 * std::max(needed, full_->refused_bytes)) return;
-    full_.reset();
-    ETCDD_LOG(kInfo, "the disk has free space again", {{"free-bytes", FreeBytes()}});
-  }
-  // On an exhausted disk etcd exits, and its clients move at once.
-  const bool may_wait = FreeBytes() >= base::kDiskBytesToStart ||
-                        !own_.overview->facts().is_known() || !OthersHaveQuorum();
-  if (capacity_bytes >= needed) {
-    short_since_ = absl::InfiniteDuration();
-  } else if (short_since_ == absl::InfiniteDuration()) {
-    short_since_ = now;
-    own_.host.background->Post(
-        [purge = own_.host.purge_files, seq = own_.raft->first_segment_seq()] { purge(seq); });
-  } else if (now - short_since_ >= kSpaceAwaited || !may_wait) {
-    full_ = Full{needed, fuller_.overdraft_bytes};
-    tried_term_ = 0;
-    ETCDD_LOG(kWarn, "the disk is full; this member refuses puts until it has free space",
-              {{"error", DescribeDisk()}});
-  }
-}
-
-uint64_t DiskGuard::MakeSpace(uint64_t capacity_bytes) {
-  if (short_since_ != absl::InfiniteDuration()) return 0;
-  const uint64_t next = own_.raft->throttle().next_bytes();
-  const uint64_t allowed = capacity_bytes - std::min(capacity_bytes, UnflushedBytes());
-  if (allowed >= std::max(next, capacity_bytes / 3)) return allowed;
-  RequireSnapshot();
-  const uint64_t applied = member_.applied_index();
-  if (applied != own_.snapshots->last_index()) return allowed;
-  // No snapshot can help. A leader waits until its log is committed, but a follower's entries may
-  // need the next one for that.
-  const bool awaits_commit = member_.is_leader() && own_.raft->node().last_index() > applied;
-  return awaits_commit ? allowed : std::max(allowed, next);
-}
-
-uint64_t DiskGuard::RefusePuts(Full& full) {
-  consensus::Throttle& throttle = own_.raft->throttle();
-  if (std::exchange(full.uses_overdraft, false)) full.overdraft_bytes = throttle.allowed_bytes();
-  if (member_.is_leader() && OthersHaveQuorum()) HandOver();
-  for (const uint64_t id : throttle.TakeOwn()) {
-    Refuse([this, id](absl::Status status) {
-      apply::ApplyResult refusal;
-      refusal.status = std::move(status);
-      own_.proposals->Finish(id, std::move(refusal), member_.clock().Monotonic());
-    });
-  }
-  if (MayRaiseAlarm()) own_.no_space->Raise(/*cost=*/0, [] {});
-  if (member_.is_leader()) {
-    // Only the log can tell another member that its put is refused.
-    full.uses_overdraft = member_.alarms().Active(apply::kAlarmNoSpace);
-  } else {
-    // A member that is not needed follows too, since a delete may come soon. But first the overview
-    // must show who else is full. Otherwise the cluster may commit new puts with this overdraft,
-    // and leave none of it for the alarm.
-    const bool knows_others = member_.clock().Monotonic() - short_since_ >
-                              2 * kSpaceAwaited + own_.options.timeouts().Question();
-    full.uses_overdraft = NeedsAlarm() || (knows_others && fuller_.follows_when_full);
-  }
-  return full.uses_overdraft ? full.overdraft_bytes : 0;
-}
-
-void DiskGuard::HandOver() {
-  if (member_.clock().Monotonic() < next_transfer_at_) return;
+void DiskGuard::TransferLeadership() {
+  if (parts_.clock->Monotonic() < next_transfer_at_) return;
   next_transfer_at_ = absl::InfiniteDuration();
-  own_.leadership->HandOver(lifetime_.Guard([this, term = member_.raft_term()] {
+  parts_.transfer_leadership(lifetime_.Guard([this, term = parts_.raft->node().term()] {
     tried_term_ = term;
     // The successor may be full too, which the next round of the overview shows.
-    next_transfer_at_ = member_.clock().Monotonic() + own_.options.timeouts().Question();
+    next_transfer_at_ = parts_.clock->Monotonic() + options_.overview_interval;
   }));
 }
 
+// A proposal never returns to the throttle, so neither raft nor a peer has seen these.
+void DiskGuard::RefuseWaitingPuts() {
+  for (const uint64_t id : parts_.raft->throttle().TakeOwn()) {
+    Refuse([this, id](absl::Status status) { parts_.fail_unsent(id, std::move(status)); });
+  }
+}
+
 void DiskGuard::NoteSlowdown() {
-  const absl::Duration now = member_.clock().Monotonic();
-  const uint64_t rate = own_.raft->throttle().TakeEnforcedRate();
+  const absl::Duration now = parts_.clock->Monotonic();
+  const uint64_t rate = parts_.raft->throttle().TakeEnforcedRate();
   if (rate != 0) {
     slowed_at_ = now;
     if (std::exchange(slowed_to_, rate) != 0) return;
@@ -241,13 +223,6 @@ void DiskGuard::NoteSlowdown() {
     slowed_to_ = 0;
     ETCDD_LOG(kInfo, "puts run at full speed again");
   }
-}
-
-void DiskGuard::Report(base::Conditions* out) const {
-  if (is_full()) out->push_back({base::ConditionKind::kDiskFull, DescribeDisk()});
-  if (slowed_to_ == 0) return;
-  out->push_back({base::ConditionKind::kPutsSlowed,
-                  absl::StrCat("the limit is ", base::ShortSize(slowed_to_), " a second")});
 }
 
 }  // namespace etcdd::server

@@ -1,46 +1,74 @@
 #pragma once
 
-// Sets the limits of the throttle (consensus/throttle.h), so that puts never fill a disk.
-//
-// The backend names the rate. The disk budget limits the bytes that may enter the log after the
-// last raft snapshot, since they may not be in the database's files yet. Near that limit the member
-// takes a snapshot, which flushes the database and frees WAL files.
-//
-// The disk is full when the next put would not fit even then. While the voters with space are a
-// quorum, as the overview shows them, the member sends its clients' puts elsewhere, gives up the
-// leadership whenever it has it, and falls behind. Otherwise it raises NOSPACE.
+// Keeps puts from filling a disk, and a member working on a disk that others have filled. At each
+// tick it gathers the facts for disk_plan.h, and carries out the decisions. It sets the limits of
+// the throttle (consensus/throttle.h), for which the backend names the rate.
 //
 // Confined to the loop.
 
 #include <cstdint>
-#include <optional>
+#include <functional>
 #include <string>
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "server/base/clock.h"
 #include "server/base/condition.h"
-#include "server/base/disk/disk_budget.h"
 #include "server/base/lifetime.h"
+#include "server/base/metrics.h"
+#include "server/base/strand.h"
+#include "server/member/admission/disk_plan.h"
+
+namespace etcdd::consensus {
+class RaftLoop;
+}  // namespace etcdd::consensus
 
 namespace etcdd::server {
 
-class LocalMember;
-struct Components;
+class ApplyLoop;
+class ReplicatedState;
+class SnapshotPolicy;
 
 // Whether this entry of the log is a put, or a Txn with a put in any branch.
 bool EntryHasPuts(std::string_view entry);
 
 class DiskGuard {
  public:
-  // Both outlive this object.
-  DiskGuard(LocalMember* member, Components* own);
+  // All pointers are borrowed, and outlive the guard.
+  struct Parts {
+    const base::Clock* clock = nullptr;
+    base::Metrics* metrics = nullptr;
+    ReplicatedState* state = nullptr;
+    const ApplyLoop* apply = nullptr;
+    consensus::RaftLoop* raft = nullptr;
+    SnapshotPolicy* snapshots = nullptr;
+    const ClusterFacts* cluster = nullptr;
+    // As last measured. Null: there is always space.
+    std::function<uint64_t()> wal_free_bytes;
+    std::function<uint64_t()> database_free_bytes;
+    std::function<void()> purge_files;
+    std::function<void()> take_due_snapshot;
+    // Both run their task when they have succeeded or failed.
+    std::function<void(base::Task)> transfer_leadership;
+    std::function<void(base::Task)> raise_alarm;
+    // Answers a proposal that never left the throttle.
+    std::function<void(uint64_t id, absl::Status)> fail_unsent;
+  };
+  struct Options {
+    uint64_t member_id = 0;
+    absl::Duration overview_interval;
+  };
+  DiskGuard(Parts parts, const Options& options);
 
   void OnTick();
-  // It takes no puts, and is full in a moment unless it can free space.
-  bool awaits_space() const { return !is_full() && short_since_ != absl::InfiniteDuration(); }
-  bool is_full() const { return full_.has_value(); }
+  // It cannot store the next put, and is full in a moment unless it can free space.
+  bool awaits_space() const { return status_.state == DiskState::kAwaitsSpace; }
+  // It cannot store the next put, and refuses puts.
+  bool is_full() const { return status_.state == DiskState::kFull; }
+  // It has only its preallocated space, or not even that.
+  bool is_out_of_space() const { return status_.state >= DiskState::kOutOfSpace; }
   // Whether this member is full, and the cluster cannot commit without it: the voters with space
   // are no quorum, or it leads and has failed to transfer the leadership.
   bool NeedsAlarm() const;
@@ -48,45 +76,33 @@ class DiskGuard {
   // or one that clients retry on another member. Requires: is_full.
   void Refuse(absl::AnyInvocable<void(absl::Status)> done);
   // How much garbage the database may have before stalled readers must let go of theirs.
-  uint64_t pinned_bytes_max() const { return database_.pinned_bytes; }
+  uint64_t pinned_bytes_max() const;
   // Whether the cluster goes on without that full member, which may not know of its own alarm.
   bool IsLeftBehind(uint64_t member_id) const;
   void Report(base::Conditions* out) const;
 
  private:
-  struct Full {
-    uint64_t refused_bytes = 0;    // of the put that did not fit
-    uint64_t overdraft_bytes = 0;  // what is left of that grant
-    bool uses_overdraft = false;
-  };
-
-  // Of the fuller disk.
-  uint64_t FreeBytes() const;
+  void MeasureSpace();
+  DiskFacts Facts() const;
   std::string DescribeDisk() const;
-  bool OthersHaveQuorum() const;
-  bool MayRaiseAlarm() const;
-  void UpdateGrants();
-  uint64_t UnflushedBytes() const;
-  void RequireSnapshot();
-  void UpdateFull(uint64_t capacity_bytes);
-  // Both return the bytes of puts that may pass until the next tick.
-  uint64_t MakeSpace(uint64_t capacity_bytes);
-  uint64_t RefusePuts(Full& full);
-  void HandOver();
+  void MoveTo(const DiskStatus& next);
+  void SteerSnapshots(SnapshotNeed need);
+  void TransferLeadership();
+  void RefuseWaitingPuts();
   void NoteSlowdown();
 
-  LocalMember& member_;
-  Components& own_;
-  base::DiskGrants database_;  // of the database's disk
-  base::DiskGrants fuller_;    // of the fuller disk, without the database's demands
-  std::optional<Full> full_;
-  absl::Duration next_transfer_at_;  // infinite while one is under way
-  uint64_t tried_term_ = 0;          // the last one whose leadership it has tried to transfer
-  absl::Duration short_since_ = absl::InfiniteDuration();  // the next put has not fitted since
-  uint64_t required_snapshot_ = 0;                         // a raft index
-  uint64_t slowed_to_ = 0;                                 // bytes a second; 0: no put has waited
-  absl::Duration slowed_at_;
+  const Parts parts_;
+  const Options options_;
+  SpaceFacts space_;                        // as of the last tick
   uint64_t least_data_bytes_ = UINT64_MAX;  // since the disk last had plenty of space
+  DiskStatus status_;
+  bool has_warned_ = false;  // in the log, since the disk last had space
+  bool throttle_has_overdraft_ = false;
+  uint64_t required_snapshot_ = 0;   // a raft index
+  absl::Duration next_transfer_at_;  // infinite while one is under way
+  uint64_t tried_term_ = 0;  // the last one whose leadership it has tried to transfer in this state
+  uint64_t slowed_to_ = 0;   // bytes a second; 0: no put has waited
+  absl::Duration slowed_at_;
   base::Lifetime lifetime_;
 };
 

@@ -6,6 +6,7 @@
 
 #include "proto/rpc.pb.h"
 #include "server/base/log.h"
+#include "server/member/admission/disk_plan.h"
 
 namespace etcdd::server {
 namespace {

@@ -30,8 +30,6 @@ namespace etcdd::server {
 
 // There must be room for so long before the alarm ends.
 inline constexpr absl::Duration kRoomLastsMin = absl::Seconds(2);
-// A refused request must fit, too, unless its client has not sent it again for so long.
-inline constexpr absl::Duration kRefusalRemembered = absl::Minutes(1);
 // A member's entry that ends an alarm may come behind a client's that raises it. The member that
 // proposed it raises the alarm again, for so long. Others do not, nor does a replay of the log.
 inline constexpr absl::Duration kEndRemembered = absl::Minutes(1);

@@ -185,8 +185,10 @@ class TwoSitesTest(AutoCase):
 
     def full_standby(self):
         def fill():
-            """The member frees its spare WAL file, so once is not enough."""
+            """The member frees old WAL files and uses up its memtable, so once is not enough."""
             path = small_disk.fill(self.disk, free_kib=0)
+            for _ in range(4):
+                self.ask(self.voters[0], lambda client: client.put(b"large", bytes(1 << 20)))
             self.write(self.voters[0], SNAPSHOT_COUNT)
             return page(url_of(self.standby) + "/readyz")[0] != 200 and path
 

@@ -1,4 +1,5 @@
-"""A full disk: puts are refused, the process stays, and the member goes on once there is space."""
+"""A full disk: the member uses its preallocated WAL and then refuses puts. The process stays, and
+the member goes on once there is space."""
 
 import concurrent.futures
 import contextlib
@@ -8,6 +9,7 @@ import unittest
 
 import grpc
 
+import api
 import http_pages
 import small_disk
 from directories import IS_ROOT
@@ -15,6 +17,8 @@ from doctor_case import DoctorCase, SideBySide, names
 
 WAITS = "this member waits for free disk space"
 FULL = "the disk is full; this member refuses puts until it has free space"
+GOES_ON = "the disk is full; this member goes on in its preallocated WAL"
+SMALL_MEMTABLE = f"--memory-limit-bytes={128 << 20}"  # of 2 MiB
 
 
 @unittest.skipUnless(IS_ROOT, "mounts file systems")
@@ -110,6 +114,53 @@ class FullDiskTest(DoctorCase):
             m.terminate()
             m.start()
 
+    def test_a_leader_resigns_and_serves_on_a_disk_that_others_have_filled(self):
+        cluster = self.cluster(3)
+        for m in cluster.members:
+            m.args.append("--snapshot-count=20")
+            self.mount(m.data_dir, 200)
+        self.clients = {m: self.client(m) for m in cluster.start().members}
+        full = self.leader_of(cluster)
+        ballast = small_disk.fill(full.data_dir, 0)
+        full.wait_for_log(GOES_ON)
+        self.until("another leader", lambda: self.leader_of(cluster) is not full)
+        for number in range(100):
+            self.clients[full].put(b"k%d" % number, os.urandom(10_000))
+        self.assertEqual(self.count(self.clients[full]), 100)
+        report = self.report_where(lambda report: "disk_out_of_space" in names(report), full)
+        self.assertEqual(report["status"], "warning")
+        self.assertEqual(http_pages.fetch(full.port, "/readyz")[0], 200)
+
+        other = self.clients[self.leader_of(cluster)]
+        self.until("the refusal",
+                   lambda: other.put(b"large", os.urandom(1 << 20)) and FULL in full.messages())
+        os.remove(ballast)
+        self.until("a put", lambda: self.clients[full].put(b"k", b"v"))
+        self.same_hashes(cluster.members)
+        self.no_errors(cluster)
+
+    def test_puts_on_a_full_disk_survive_a_kill_and_a_stop(self):
+        m = self.member("--snapshot-count=20")
+        self.mount(m.data_dir, 600)
+        client = self.client(m.start())
+        for _ in range(55):  # so that the first WAL file ends while the disk is full
+            client.put(b"other", bytes(1 << 20))
+        client.Defragment(api.message("DefragmentRequest")())  # empties the memtable
+        taken = 0
+        for stop in m.kill, lambda: self.assertEqual(m.terminate(), 0):
+            ballast = small_disk.fill(m.data_dir, 0)
+            m.wait_for_log(GOES_ON)
+            before, taken = taken, taken + self.put_until_refused(client, 50_000)
+            self.assertGreater((taken - before) * 50_000, 10 << 20)
+            self.assertEqual(m.errors(), [])
+            stop()
+            m.start()
+            self.assertEqual(self.count(client), taken)
+            os.remove(ballast)
+            self.until("a put", lambda: client.put(b"other", b"v"))
+            m.terminate()
+            m.start()
+
     def test_a_first_start_waits_for_space(self):
         m = self.member()
         self.mount(m.data_dir, 8)
@@ -122,7 +173,7 @@ class FullDiskTest(DoctorCase):
         self.client(m).put(b"k", b"v")
 
     def test_a_member_comes_back_after_a_failed_flush(self):
-        m = self.member("--snapshot-count=30")
+        m = self.member("--snapshot-count=30", SMALL_MEMTABLE)
         m.args += ["--wal-dir", os.path.join(m.scratch, "wal")]
         self.mount(m.data_dir, 100)
         client = self.client(m.start())
@@ -130,11 +181,14 @@ class FullDiskTest(DoctorCase):
             for part in range(2):
                 self.until("a put", lambda: client.put(b"k%d%d" % (number, part),
                                                        os.urandom(1 << 20)))
+            for _ in range(3):
+                client.put(b"x" + os.urandom(1 << 20), b"")
+            client.Defragment(api.message("DefragmentRequest")())  # no flush is under way then
             waits = m.messages().count(WAITS)
             ballast = small_disk.fill(m.data_dir, free_kib)
-            # Entries bring the next raft snapshot nearer.
+            # A delete is never refused, and these keys overfill the memtable.
             self.until("the wait", lambda: m.messages().count(WAITS) > waits or
-                       client.delete(b"none").deleted)
+                       not client.delete(b"x", range_end=b"y"))
             os.remove(ballast)
             self.until("all keys", lambda: self.count(client) == 2 * number + 2)
             self.clients = {m: client}

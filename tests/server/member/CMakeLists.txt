@@ -29,6 +29,7 @@ etcdd_test(NAME no_space_alarm_test SOURCES no_space_alarm_test.cc DEPENDS etcdd
 etcdd_test(NAME deferred_delete_test SOURCES deferred_delete_test.cc DEPENDS etcdd_member_fixture)
 etcdd_test(NAME prefix_quotas_test SOURCES prefix_quotas_test.cc
   DEPENDS etcdd_index_without_sizes etcdd_member_fixture)
+etcdd_test(NAME disk_plan_test SOURCES disk_plan_test.cc DEPENDS etcdd_member)
 # The parts of a member, each without the rest.
 etcdd_test(NAME member_parts_test
   SOURCES leadership_test.cc leases_test.cc members_test.cc stall_watch_test.cc users_test.cc

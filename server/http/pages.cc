@@ -33,8 +33,10 @@ void Pages::Route(const Target& target, std::shared_ptr<net::Http1Exchange> exch
   if (exchange->request().method != "GET") return exchange->Respond(MethodNotAllowed("GET"));
   if (is_health) return ServeHealth(server_, reads_, target, std::move(exchange));
   if (is_check) return ServeChecks(server_, reads_, target, std::move(exchange));
-  // Clients such as APISIX take an endpoint that answers here for one that serves.
-  if (server_->serving().is_closed()) return exchange->Disconnect();
+  // Clients such as APISIX take an endpoint that answers here for one that serves. etcd does not
+  // answer while it starts, or while its disk is full or stalled.
+  const server::Serving& serving = server_->serving();
+  if (serving.is_closed() || serving.Has(server::Obstacle::kBehind)) return exchange->Disconnect();
   exchange->Respond(VersionPage(*server_, server::kEtcdVersion, server_->cluster().version()));
 }
 

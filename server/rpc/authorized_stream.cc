@@ -260,7 +260,7 @@ void AuthorizedStream::TellAuditor(std::string_view message, const absl::Status&
 void AuthorizedStream::OnOutage() {
   QuorumWait& wait = authorizer_->quorum_wait();
   if (over_ || !wait.MustMove(*inner_, *method_)) return;
-  Finish(wait.SendAway(IsGoClient(*inner_)));
+  Finish(wait.SendAway());
 }
 
 void AuthorizedStream::OnAuthChanged() {

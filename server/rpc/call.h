@@ -223,9 +223,8 @@ class Dispatcher {
   virtual ~Dispatcher() = default;
   enum class MethodKind { kUnknownService, kUnknownMethod, kUnary, kStream };
   virtual MethodKind Classify(std::string_view method) const = 0;
-  // What a new gRPC connection gets. Unless it is kServe, the answer base::RetryElsewhere also ends
-  // its connection. The client then uses other members until it has connected again. With kRefuse,
-  // etcd's Go client keeps its connection: it moves without that, and its keepalives still work.
+  // What a new gRPC connection gets. Unless it is kServe, the answer base::RetryElsewhere brings a
+  // GOAWAY. Open streams go on, and new calls use other members until the client connects again.
   enum class Connections { kServe, kDelay, kRefuse };
   virtual Connections connections() const { return Connections::kServe; }
   // The front end keeps the Call alive until Finish; it hands over ownership here, the handler

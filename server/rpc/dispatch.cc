@@ -236,8 +236,7 @@ absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) 
   if (RequiresLeader(context) && !server_->expects_leader()) {
     // Clients take this error as final, and etcd does not give it before it is ready.
     const bool is_sent_away = context.is_grpc() && !quorum_wait().Has(QuorumWait::Need::kReady);
-    return is_sent_away ? quorum_wait().SendAway(IsGoClient(context))
-                        : base::ApiError(base::ErrorId::kNoLeader);
+    return is_sent_away ? quorum_wait().SendAway() : base::ApiError(base::ErrorId::kNoLeader);
   }
   return absl::OkStatus();
 }

@@ -94,11 +94,8 @@ bool QuorumWait::MustMove(const CallContext& call, const Method& method) const {
          !RequiresLeader(call);
 }
 
-absl::Status QuorumWait::SendAway(bool is_go_client) {
-  // A full member still passes keepalives on, so the Go client keeps its connection.
-  if (!is_go_client || serving_.obstacle() == Obstacle::kStarting) {
-    sent_away_at_ = server_->clock().Monotonic();
-  }
+absl::Status QuorumWait::SendAway() {
+  sent_away_at_ = server_->clock().Monotonic();
   return base::RetryElsewhere();
 }
 
@@ -113,9 +110,7 @@ Dispatcher::Connections QuorumWait::connections() const {
 void QuorumWait::Await(const CallContext& call, Need need, Done done) {
   if (!server_->stopped() && Has(need)) return done(absl::OkStatus());
   Client client = call.is_grpc() ? Client::kGrpc : Client::kGateway;
-  if (IsGoClient(call)) {
-    client = base::IsRepeatedByGoClient(call.method()) ? Client::kGo : Client::kGoOnce;
-  }
+  if (IsGoClient(call) && base::IsRepeatedByGoClient(call.method())) client = Client::kGo;
   if (need == Need::kOwnLog || call.metadata(base::kWantsReasonKey)) client = Client::kOperator;
   const absl::Duration now = server_->clock().Monotonic();
   absl::Duration wait = server_->options().RequestTimeout();
@@ -127,10 +122,14 @@ void QuorumWait::Await(const CallContext& call, Need need, Done done) {
 }
 
 absl::Duration QuorumWait::WaitOfGoTry(const CallContext& call, absl::Duration now) {
-  if (call.admission().route->is_stream) return kGoStreamWait;
-  // Without a deadline, only the connection tells the same request of two clients apart.
-  const void* const connection =
-      call.deadline() == absl::InfiniteDuration() ? call.memory_owner() : nullptr;
+  const bool is_stream = call.admission().route->is_stream;
+  const bool has_deadline = call.deadline() != absl::InfiniteDuration();
+  // Each try at a closed member needs a new connection, which takes a second. Only a deadline could
+  // show that it is the same call.
+  if (serving_.is_closed() && (is_stream || !has_deadline)) return absl::ZeroDuration();
+  if (is_stream) return kGoStreamWait;
+  // Without a deadline, the connection tells the same request of two clients apart.
+  const void* const connection = has_deadline ? nullptr : call.memory_owner();
   const size_t hash =
       absl::HashOf(call.method(), static_cast<const Call&>(call).request(), connection);
   return pacer_.WaitOf(hash, call.deadline(), now);
@@ -149,11 +148,10 @@ std::optional<absl::Status> QuorumWait::Verdict(const Waiter& waiter) {
   const Obstacle obstacle = serving_.obstacle();
   switch (waiter.client) {
     case Client::kGo:
-      if (is_due) return SendAway(/*is_go_client=*/true);
+      if (is_due) return SendAway();
       break;
-    case Client::kGoOnce:
     case Client::kGrpc:
-      if (serving_.is_closed()) return SendAway(waiter.client == Client::kGoOnce);
+      if (serving_.is_closed()) return SendAway();
       break;
     case Client::kGateway:
       if (obstacle == Obstacle::kDiskFull || (obstacle == Obstacle::kStarting && is_due)) {

@@ -65,12 +65,11 @@ class QuorumWait {
   // Whether this open request should end, because only another member can go on with it.
   bool MustMove(const CallContext& call, const Method& method) const;
   // Returns the answer for a client that is sent to another member.
-  absl::Status SendAway(bool is_go_client);
+  absl::Status SendAway();
   Dispatcher::Connections connections() const;
 
  private:
-  // kGoOnce: a method that the Go client does not repeat.
-  enum class Client { kGo, kGoOnce, kGrpc, kGateway, kOperator };
+  enum class Client { kGo, kGrpc, kGateway, kOperator };
   struct Waiter {
     Need need;
     Client client;
@@ -89,7 +88,6 @@ class QuorumWait {
   Auditor* auditor_ = nullptr;
   bool review_due_ = false;
   std::vector<Waiter> waiters_;
-  // When a client was last sent away together with its connection.
   absl::Duration sent_away_at_ = -absl::InfiniteDuration();
   base::Lifetime lifetime_;
 };

@@ -152,9 +152,7 @@ void Request::ChargeKeysOf(int64_t lease) const {
 bool Request::Review(absl::Status* status) const {
   Admission& admission = call_->admission();
   Authorizer& authorizer = this->authorizer();
-  if (base::IsRetryElsewhere(*status)) {
-    *status = authorizer.quorum_wait().SendAway(IsGoClient(*call_));
-  }
+  if (base::IsRetryElsewhere(*status)) *status = authorizer.quorum_wait().SendAway();
   if (admission.effect == Effect::kRead && WasInterrupted(*status)) {
     call_->OnCancel(nullptr);
     RunAgain();

@@ -202,11 +202,10 @@ void Http2Session::WriteTrailers(GrpcStream* stream) {
   if (stream->page()) return WritePageEnd(stream);
   const bool is_go = !stream->status().ok() && stream->head().Find(base::kClientVersionKey);
   // GOAWAY comes first, so that the client's retry cannot take this connection.
-  using enum rpc::Dispatcher::Connections;
   if (base::IsRetryElsewhere(stream->status()) &&
-      (is_go ? connections() == kDelay : connections() != kServe)) {
+      connections() != rpc::Dispatcher::Connections::kServe) {
     if (!is_go && stream->refused()) return RefuseWithGoaway();
-    Drain();
+    SendGoawayNotice();
   }
   // Older Go clients may take a second REFUSED_STREAM for the end of their watch.
   if (stream->refused() && !(is_go && base::IsRepeatedByGoClient(stream->head().path()))) {

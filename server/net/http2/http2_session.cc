@@ -329,6 +329,12 @@ void Http2Session::OnRepliesTimer() {
 }
 
 void Http2Session::Drain() {
+  server_stops_ = true;
+  if (drain_ == DrainState::kFinal && !failed_) host_->WantFlush();
+  SendGoawayNotice();
+}
+
+void Http2Session::SendGoawayNotice() {
   if (drain_ != DrainState::kNo || failed_) return;
   drain_ = DrainState::kNoticeSent;
   // Requests already on their way are still taken; the ping's answer says that they have arrived.
@@ -345,7 +351,9 @@ void Http2Session::SendFinalGoaway() {
 }
 
 void Http2Session::FinishDrain() {
-  if (drain_ != DrainState::kFinal || unary_open_ > 0 || finite_open_ > 0 || closing_) return;
+  if (drain_ != DrainState::kFinal || closing_) return;
+  // A client that was only sent to another member keeps its open streams, such as keepalives.
+  if (server_stops_ ? unary_open_ > 0 || finite_open_ > 0 : !streams_.empty()) return;
   closing_ = true;
   const absl::Status stopped = base::ApiError(base::ErrorId::kStopped);
   for (const auto& stream : OpenStreams()) stream->Abort(stopped);

@@ -177,6 +177,7 @@ class Http2Session final : public ProtocolSession {
   void OnRepliesTimer();
   // Whether so much waits for the client that others may need the memory.
   bool HoldsReplies() const;
+  void SendGoawayNotice();
   void SendFinalGoaway();
   void FinishDrain();
   void Fail();
@@ -342,6 +343,7 @@ class Http2Session final : public ProtocolSession {
   bool closing_ = false;      // close after what is to be sent
   bool deaf_ = false;         // the client broke the protocol
   bool client_left_ = false;  // GOAWAY: it opens no more streams
+  bool server_stops_ = false;
   DrainState drain_ = DrainState::kNo;
   Timer drain_timer_;
   Timer greeting_timer_{[this] { OnGreetingTimer(); }};

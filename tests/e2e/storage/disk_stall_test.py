@@ -98,6 +98,7 @@ class DiskStallTest(ProcessesTest):
             self.expect_stalled(follower, "wal")
             self.until("a refusal", lambda: is_refused(lambda: client.get(b"k")))
             self.assertTrue(is_refused(lambda: client.put(b"k", b"refused")))
+            self.assertRaises(ConnectionError, page, follower, "/version")
             keepalives = api.Stream(client.LeaseKeepAlive)
             keepalives.send(api.LeaseKeepAliveRequest(ID=lease))
             self.assertEqual(next(keepalives).TTL, 600)

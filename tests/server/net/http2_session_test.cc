@@ -53,18 +53,29 @@ TEST(Http2SessionTest, GoawayAfterARefusalCoversAnAnsweredRequest) {
   EXPECT_EQ(pair.client.stream(refused).error_code, static_cast<uint32_t>(NGHTTP2_REFUSED_STREAM));
 }
 
-TEST(Http2SessionTest, TheGoClientKeepsItsConnectionToAFullMember) {
-  using enum rpc::Dispatcher::Connections;
-  for (const auto connections : {kRefuse, kDelay}) {
+// A full member still passes keepalives on.
+TEST(Http2SessionTest, AClientThatIsSentAwayKeepsItsStreamsUntilTheServerStops) {
+  for (const bool is_go : {true, false}) {
     Http2Pair pair;
+    const int32_t stream =
+        pair.client.Request(TestClient::GrpcHeaders("/test.Echo/Stream"), Framed("a"), false);
     pair.Exchange();
-    pair.server.echo.new_connections = connections;
+    pair.server.echo.new_connections = rpc::Dispatcher::Connections::kRefuse;
     auto headers = TestClient::GrpcHeaders("/test.Echo/Fail");
-    headers.push_back({"client-api-version", "3.7"});
-    const int32_t id = pair.client.Request(headers, Framed(kRetryElsewhere), true);
+    if (is_go) headers.push_back({"client-api-version", "3.7"});
+    pair.client.Request(headers, Framed(kRetryElsewhere), true);
     pair.Exchange();
-    EXPECT_EQ(pair.client.stream(id).grpc_message(), "there is no connection available");
-    EXPECT_EQ(pair.client.goaways().empty(), connections == kRefuse);
+    pair.server.Advance(absl::Seconds(10));
+    pair.client.Send(stream, Framed("b"), false);
+    pair.Exchange();
+    EXPECT_FALSE(pair.client.goaways().empty());
+    EXPECT_THAT(pair.client.stream(stream).messages(), ElementsAre("a", "b"));
+    EXPECT_FALSE(pair.server.finished());
+    pair.server.session()->Drain();
+    pair.server.Turn();
+    pair.Exchange();
+    EXPECT_EQ(pair.client.stream(stream).grpc_message(), "etcdserver: server stopped");
+    EXPECT_TRUE(pair.server.finished());
   }
 }
 

@@ -15,8 +15,8 @@ import member
 import netns
 
 ROWS = ("restart-cut-off/follower", "staggered-restart/follower",
-        "full-disk/follower", "full-disk/leader", "partition/follower", "partition/leader",
-        "stalled-disk/follower", "stalled-disk/leader")
+        "exhausted-disk/follower", "exhausted-disk/leader",
+        "partition/follower", "partition/leader", "stalled-disk/follower", "stalled-disk/leader")
 # In these accidents etcd leaves a watch open and silent until the repair, and so does etcdd.
 WATCHES_MAY_WAIT = ("partition/", "stalled-disk/")
 

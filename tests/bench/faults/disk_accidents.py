@@ -74,28 +74,24 @@ class FullDisk(_NoFreeSpace):
         self.scene.write(60, 10_000)
 
 
-class FullWal(_NoFreeSpace):
-    """The same, and 6 MB of puts exceed what is left of the preallocated WAL file."""
+class ExhaustedDisk(_NoFreeSpace):
+    """The same with 5 MB of puts, which is more than the victim can store."""
 
     seconds = (6, 40)
 
-    def prepare(self):
-        # A file has 64 MB. The branch that does not run takes space in the log only.
-        unused = {"request_put": {"key": b"/unused", "value": os.urandom(1_000_000)}}
-        for _ in range(60):
-            self.scene.ask("Txn", failure=[unused])
+    def configure(self):
+        super().configure()
+        # With its default memtables, etcdd would store some 25 MB. etcd ignores the variable.
+        self.victim.environment["ETCD_MEMORY_LIMIT_BYTES"] = str(128 << 20)
 
     def strike(self):
         super().strike()
-        for _ in range(6):
-            self.scene.ask("Put", key=b"/bulk", value=os.urandom(1_000_000))
-        self.revision = self.scene.put_watched()
+        for _ in range(20):
+            self.scene.ask("Put", key=b"/bulk", value=os.urandom(250_000))
 
     def verify(self):
-        super().verify()
-        with contextlib.suppress(grpc.RpcError):
-            require(call(self.victim, "Status", timeout=0.5).header.revision < self.revision,
-                    "the victim cannot store the puts")
+        until("the victim has given up",
+              lambda: not self.victim.alive() or "refuses puts" in self.victim.log_text())
 
 
 class FullDiskAtSnapshot(FullDisk):

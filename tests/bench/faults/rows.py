@@ -20,7 +20,7 @@ ACCIDENTS = {
     "quorum-paused": process.QuorumPaused,
     "filled-disk": disk.FilledDisk,
     "full-disk": disk.FullDisk,
-    "full-wal": disk.FullWal,
+    "exhausted-disk": disk.ExhaustedDisk,
     "full-disk-snapshot": disk.FullDiskAtSnapshot,
     "full-disk-elected": disk.FullDiskElected,
     "stalled-disk": disk.StalledDisk,

@@ -185,9 +185,9 @@ class TwoSitesTest(AutoCase):
 
     def full_standby(self):
         def fill():
-            """The member frees old WAL files and uses up its memtable, so once is not enough."""
+            """The member frees old WAL files, so once is not enough."""
             path = small_disk.fill(self.disk, free_kib=0)
-            for _ in range(4):
+            for _ in range(28):  # more than it can store without free space
                 self.ask(self.voters[0], lambda client: client.put(b"large", bytes(1 << 20)))
             self.write(self.voters[0], SNAPSHOT_COUNT)
             return page(url_of(self.standby) + "/readyz")[0] != 200 and path

@@ -77,6 +77,7 @@ etcdd_e2e_test(NAME usage_releases_test TIMEOUT 1800 LABELS long)
 
 # cluster/
 etcdd_e2e_test(NAME aged_settings_test TIMEOUT 300 LABELS long)
+etcdd_e2e_test(NAME at_most_once_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME two_disks_test TIMEOUT 300 LABELS long)
 etcdd_e2e_test(NAME auto_accidents_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME auto_admission_test TIMEOUT 400 LABELS long)

@@ -35,6 +35,7 @@ done
 ./build_etcd.sh 3.6.4 etcdutl
 ./build_etcd.sh 3.7.4 etcdutl
 ../bench/etcd37.sh clients
+../bench/etcd37.sh counter
 ./build_versitygw.sh
 otlp_collector/build.sh
 ../chart/render/build.sh

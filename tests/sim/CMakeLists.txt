@@ -31,6 +31,7 @@ etcdd_library(
     quota_operator.cc
     recorder.cc
     request_side.cc
+    retry_rules.cc
     rival.cc
     scheduler.cc
     sender.cc
@@ -73,6 +74,7 @@ etcdd_library(
     quota_operator.h
     recorder.h
     request_side.h
+    retry_rules.h
     rival.h
     scheduler.h
     sender.h
@@ -105,7 +107,7 @@ etcdd_library(
 etcdd_binary(NAME etcdd_sim SOURCES main.cc DEPENDS etcdd_sim_cluster etcdd_cli11)
 etcdd_test(NAME sim_checkers_test
   SOURCES access_checker_test.cc checkers_test.cc lock_checker_test.cc progress_checker_test.cc
-          scheduler_test.cc
+          retry_rules_test.cc scheduler_test.cc
   DEPENDS etcdd_sim_cluster)
 etcdd_test(NAME sim_scenarios_test
   SOURCES
@@ -124,6 +126,7 @@ etcdd_test(NAME sim_scenarios_test
     repair_scenarios_test.cc
     request_scenarios_test.cc
     restart_scenarios_test.cc
+    retry_scenarios_test.cc
     scenario.cc
     scenarios_test.cc
     simulation_test.cc
@@ -147,7 +150,7 @@ add_dependencies(fast_tests etcdd_sim)
 
 # The same seeds must find each fault of planted/, and name it as what it is.
 foreach(name anonymous-read deep-txn empty-password learners-replay lease-gone lock-again
-             old-password)
+             old-password repeated-write)
   add_test(NAME sim_finds_${name}
            COMMAND python3 -B planted/plant.py ${PROJECT_BINARY_DIR} planted/${name}.patch
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})

@@ -327,9 +327,11 @@ class AccessChecker {
 
   void CheckSteps() {
     std::vector<const Operation*> changes;
+    std::vector<const Operation*> repeated;
     for (const Operation& operation : records_.history.operations) {
       if (operation.kind != OperationKind::kAuthChange) continue;
       if (operation.result != Result::kRefused) changes.push_back(&operation);
+      if (operation.retry != Retry::kNone) repeated.push_back(&operation);
     }
     const auto& entries = auth_.entries();
     for (auto entry = std::next(entries.begin()); entry != entries.end(); ++entry) {
@@ -342,7 +344,11 @@ class AccessChecker {
                MayGet(*change, NeedsAt(*change, model_.revision()),
                       {std::min(change->arrival.auth_step, before), before});
       };
-      if (std::none_of(changes.begin(), changes.end(), explains)) {
+      if (std::any_of(changes.begin(), changes.end(), explains)) continue;
+      if (const auto cause = std::ranges::find_if(repeated, explains); cause != repeated.end()) {
+        Fail("a change of users that its client repeats takes effect", (*cause)->Describe(),
+             {before, entry->first});
+      } else {
         Fail("a change of users that nobody might ask for", "", {before, entry->first});
       }
     }

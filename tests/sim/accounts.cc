@@ -73,8 +73,13 @@ Caller Accounts::PickCaller() {
 
 void Accounts::OnEnd(const Operation& operation) {
   const Caller& caller = operation.caller;
-  if (caller.login == nullptr || !IsTokenError(operation.error)) return;
-  if (caller.login == logins_[caller.user].back()) logged_in_.erase(caller.user);
+  if (caller.login == nullptr) return;
+  std::vector<const Operation*>& logins = logins_[caller.user];
+  if (caller.login->end > logins.back()->end) {
+    logins.push_back(caller.login);
+    logged_in_.insert(caller.user);
+  }
+  if (IsTokenError(operation.error) && caller.login == logins.back()) logged_in_.erase(caller.user);
 }
 
 // --- Changes ---
@@ -166,6 +171,7 @@ void Accounts::Change(AuthChange change) {
   operation.caller = sender_.OneIn(4) ? PickCaller() : Caller{kRoot};
   operation.change = std::move(change);
   operation.patience = absl::Seconds(3);
+  if (sender_.OneIn(3)) sender_.DrawDeadline(&operation);
   if (sender_.OneIn(12)) sender_.Hurry(&operation);
   sender_.Send(std::move(operation), [this](const Operation& ended) {
     const AuthChange& asked = ended.change;

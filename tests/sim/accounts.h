@@ -28,7 +28,8 @@ class Accounts {
   void Stop() { sender_.Stop(); }
 
   Caller PickCaller();
-  // A request has ended. If its token was refused, the user logs in again.
+  // A request has ended. If its token was refused, the user logs in again, unless its library
+  // has done so.
   void OnEnd(const Operation& operation);
 
  private:

@@ -117,6 +117,47 @@ TEST_F(KvCheckerTest, UnansweredChangeMayHappenOnceButNotTwice) {
   ExpectFound("all who may have asked for it have been served");
 }
 
+class RepeatedWriteTest : public KvCheckerTest {
+ protected:
+  Operation& RepeatedAttempt(Operation write) {
+    Operation& attempt = author_.Begin(std::move(write));
+    author_.Refuse(attempt, "context deadline exceeded");
+    attempt.retry = Retry::kByLibrary;
+    return attempt;
+  }
+  static Operation After(const Operation& attempt) {
+    Operation next;
+    next.request = attempt.request;
+    next.call_id = attempt.call_id;
+    return next;
+  }
+};
+
+TEST_F(RepeatedWriteTest, SecondEffectOfAnAcknowledgedCallIsFound) {
+  const Operation& first = RepeatedAttempt(Client::Put("b", "1"));
+  author_.Do(After(first));
+  EXPECT_THAT(CheckKv(author_.history, author_.log), IsEmpty());
+  author_.AppendUnasked(first);
+  ExpectFound("takes effect twice, at 6 and 5");
+}
+
+TEST_F(RepeatedWriteTest, SecondEffectOfAnUnansweredCallIsFound) {
+  const Operation& first = RepeatedAttempt(Client::Put("b", "1"));
+  author_.Begin(After(first));
+  author_.AppendUnasked(first);
+  EXPECT_THAT(CheckKv(author_.history, author_.log), IsEmpty());
+  author_.AppendUnasked(first);
+  ExpectFound("its client repeats takes effect");
+}
+
+TEST_F(RepeatedWriteTest, DeletionThatIsToldItFoundNothingIsFound) {
+  author_.Put("b", "1");
+  const Operation& first = RepeatedAttempt(Author::Deletion("b"));
+  author_.AppendUnasked(first);
+  ASSERT_FALSE(author_.Do(After(first)).Changed());
+  ExpectFound("its client repeats takes effect at revision 6");
+}
+
 TEST_F(KvCheckerTest, EndOfALeaseLeavesAnUnansweredDeletionToALaterRevision) {
   const Operation& open = author_.Begin(Author::Deletion("b"));
   author_.Do(Client::Put("b", "1", /*lease=*/7));

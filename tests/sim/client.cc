@@ -6,6 +6,12 @@
 #include "tests/sim/accounts.h"
 
 namespace etcdd::sim {
+namespace {
+
+// Then the client goes on beside its call, as a program with several threads does.
+constexpr absl::Duration kBlockedMax = absl::Seconds(10);
+
+}  // namespace
 
 Client::Client(ClientSettings settings, uint64_t seed, const ClientWorld& world, Accounts* accounts)
     : settings_(settings), sender_(settings.number, seed, world), accounts_(accounts) {}
@@ -18,12 +24,17 @@ void Client::IssueRandom() {
   Operation operation = RandomOperation();
   const bool needs_root = operation.kind == OperationKind::kCompact;
   operation.caller = needs_root && !sender_.OneIn(4) ? Caller{kRoot} : accounts_->PickCaller();
+  sender_.DrawDeadline(&operation);
   if (sender_.OneIn(operation.streamed ? 4 : 16)) sender_.Hurry(&operation);
   if (operation.kind == OperationKind::kLeaseRevoke) ListLeasesSoon();
-  sender_.Send(std::move(operation), [this](const Operation& ended) {
+  const auto go_on = [this, call = ++calls_] {
+    if (std::exchange(passed_calls_, std::max(passed_calls_, call)) < call) Think();
+  };
+  if (operation.patience > kBlockedMax) sender_.After(kBlockedMax, go_on);
+  sender_.Send(std::move(operation), [this, go_on](const Operation& ended) {
     accounts_->OnEnd(ended);
     Remember(ended);
-    Think();
+    go_on();
   });
 }
 

@@ -57,6 +57,8 @@ class Client {
   base::Random* const random_ = &sender_.random();
   Accounts* const accounts_;
   uint64_t values_ = 0;
+  uint64_t calls_ = 0;
+  uint64_t passed_calls_ = 0;  // for which it waits no longer
   // What it has learned.
   int64_t revision_ = 1;
   int64_t compacted_ = 0;

@@ -94,6 +94,8 @@ std::string Operation::Describe() const {
                                   absl::FormatDuration(call), ", ", absl::FormatDuration(end), "] ",
                                   ResultText(result));
   if (!error.empty()) absl::StrAppend(&text, " '", error, "'");
+  if (call_id != id) absl::StrAppend(&text, " repeats #", call_id);
+  if (from_go_client || from_jetcd) absl::StrAppend(&text, from_jetcd ? " jetcd" : " go");
   if (revision != 0) absl::StrAppend(&text, " rev ", revision);
   absl::StrAppend(&text, " as ", caller.Describe(), " steps ", arrival.auth_step, "..",
                   answer.auth_step, streamed ? " streamed" : "");

@@ -55,6 +55,14 @@ enum class Result {
   kUnknown,  // answered with an error that leaves it open
 };
 
+// How a client's library goes on after an attempt (retry_rules.h).
+enum class Retry {
+  kNone,
+  kTransparent,  // gRPC sends a refused stream again
+  kByLibrary,
+  kAfterLogin,  // the library gets a new token first
+};
+
 struct Operation;
 
 struct Caller {
@@ -66,8 +74,10 @@ struct Caller {
   std::string Describe() const;
 };
 
+// One attempt of a call.
 struct Operation {
   uint64_t id = 0;
+  uint64_t call_id = 0;  // the id of the call's first attempt
   int client = 0;
   OperationKind kind = OperationKind::kKv;
   int member = 0;
@@ -76,11 +86,17 @@ struct Operation {
   absl::Duration end = absl::InfiniteDuration();
   Result result = Result::kPending;
   std::string error;
+  // An attempt that is repeated must have no effect, so its result is kRefused. The exception is a
+  // call that its library declares idempotent.
+  Retry retry = Retry::kNone;
   Caller caller;
-  // The client gives up after this time: by the request's deadline, or by cancelling it.
+  // The client gives up after this time: by the request's deadline, or by cancelling it. May be
+  // infinite.
   absl::Duration patience = absl::Seconds(10);
   bool tells_deadline = false;
-  bool from_go_client = false;  // else from the JSON gateway
+  // At most one of them; neither: from the JSON gateway.
+  bool from_go_client = false;
+  bool from_jetcd = false;
   // Of the member, when the request arrived and when the last that the client heard left.
   Position arrival;
   Position answer;
@@ -142,6 +158,7 @@ struct History {
 
   Operation& Begin(Operation operation) {
     operation.id = operations.size() + 1;
+    if (operation.call_id == 0) operation.call_id = operation.id;
     operations.push_back(std::move(operation));
     return operations.back();
   }

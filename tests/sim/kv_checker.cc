@@ -140,8 +140,7 @@ class Checker {
       }
       if (orphan.candidates.empty()) {
         if (IsLeaseEnd(rev)) continue;
-        Fail(absl::StrCat("nobody asked for revision ", rev, ": ",
-                          Describe(log_.model().events(rev))));
+        FailUnexplained(rev, absl::StrCat("nobody asked for revision ", rev));
         continue;
       }
       if (IsLeaseEnd(rev)) facts_->askers[rev].push_back(nullptr);
@@ -155,14 +154,36 @@ class Checker {
       std::set<size_t> tried;
       if (Augment(orphans, i, &tried) || IsLeaseEnd(orphans[i].revision)) continue;
       const int64_t rev = orphans[i].revision;
-      Fail(absl::StrCat("revision ", rev, " happened though all who may have asked for it have "
-                        "been served: ", Describe(log_.model().events(rev))));
+      FailUnexplained(rev, absl::StrCat("revision ", rev, " happened though all who may have ",
+                                        "asked for it have been served"));
     }
     for (size_t i = 0; i < open_.size(); ++i) {
       if (owner_[i] == SIZE_MAX) continue;
       claimed_.emplace(orphans[owner_[i]].revision, open_[i]);
       ++facts_->open_happened;
     }
+  }
+
+  // Names the cause where it may be a retry. Of several attempts, it names the longest.
+  void FailUnexplained(int64_t revision, const std::string& otherwise) {
+    const Operation* cause = nullptr;
+    for (const Operation& attempt : history_.operations) {
+      if (IsKv(attempt) && attempt.retry != Retry::kNone &&
+          attempt.call < log_.first_seen(revision) &&
+          (cause == nullptr || attempt.end - attempt.call > cause->end - cause->call) &&
+          log_.model().Explains(attempt.request, revision)) {
+        cause = &attempt;
+      }
+    }
+    if (cause == nullptr) {
+      return Fail(absl::StrCat(otherwise, ": ", Describe(log_.model().events(revision))));
+    }
+    const auto other = std::ranges::find(claimed_, cause->call_id,
+                                         [](const auto& claim) { return claim.second->call_id; });
+    const std::string effect = other == claimed_.end()
+                                   ? absl::StrCat("at revision ", revision)
+                                   : absl::StrCat("twice, at ", revision, " and ", other->first);
+    Fail(*cause, "a write that its client repeats takes effect " + effect);
   }
 
   // Kuhn's algorithm.

@@ -9,6 +9,8 @@
 //     the model says, and no acknowledged change is missing or there twice;
 //   * requests that were refused changed nothing; those with an unknown outcome explain, each at
 //     most once, the revisions nobody was acknowledged for (a matching), or the lease's end does;
+//   * an attempt that its client repeats counts as refused, so each call takes effect at most once
+//     over all its attempts, and exactly once if it was acknowledged;
 //   * the order respects real time: nothing is ordered before what had ended when it began, nor
 //     seen by anyone before it was asked for;
 //   * serializable reads are a state that was, and never go back on one member;

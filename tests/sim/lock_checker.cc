@@ -115,7 +115,9 @@ class LockChecker {
     const bool keeps_value = before != nullptr && before->value() == pair.value();
     std::vector<const Operation*> askers;
     for (const Operation* operation : by_key_[pair.key()]) {
-      if (!Enters(*operation) && operation->kind != OperationKind::kProclaim) continue;
+      const bool may_proclaim =
+          operation->kind == OperationKind::kProclaim && operation->result != Result::kRefused;
+      if (!Enters(*operation) && !may_proclaim) continue;
       // A request that finds its key there may write it again as it is.
       if (operation->value != pair.value() && !(keeps_value && Enters(*operation))) continue;
       if (operation->call >= log_.first_seen(revision)) continue;

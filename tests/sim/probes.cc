@@ -121,6 +121,7 @@ constexpr const char* kExpected[] = {
     "read answered during a long entry",
     "read answered during a sweep",
     "read refused by a change during its wait",
+    "repeated write acknowledged",
     "request answered across a change of users",
     "simple token accepted",
     "token accepted by a member that was behind its login",
@@ -130,6 +131,10 @@ constexpr const char* kExpected[] = {
     "watch ended by a change",
     "write answered during a sweep",
     "write refused by a change during its wait",
+    "write repeated by gRPC",
+    "write repeated by its library",
+    "write repeated by jetcd after a login",
+    "write repeated by the Go client after a login",
     "wrong password refused",
 };
 

@@ -41,6 +41,7 @@ bool IsServed(const Operation& operation) {
     if (absl::StrContains(operation.error, limit)) return true;
   }
   if (operation.result == Result::kPending || operation.result == Result::kUnknown) return false;
+  if (operation.error == "context canceled") return false;
   for (const char* word : {"leader", "timed out", "deadline", "dropped", "stopped", "too many"}) {
     if (absl::StrContains(operation.error, word)) return false;
   }

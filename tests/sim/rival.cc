@@ -31,6 +31,9 @@ Operation Rival::Make(OperationKind kind) {
   operation.value = value_;
   operation.pair = held_;
   operation.patience = kWaitMax;
+  const bool changes_queue = kind == OperationKind::kUnlock || kind == OperationKind::kResign ||
+                             kind == OperationKind::kProclaim;
+  if (changes_queue) sender_.DrawDeadline(&operation);
   return operation;
 }
 

@@ -1,7 +1,8 @@
 #pragma once
 
 // What all simulated clients do alike: choose a member, send it one operation over a connection
-// that takes time and breaks, give up at some moment, and write down what was asked and told.
+// that takes time and breaks, repeat it as their library does, give up at some moment, and write
+// down what was asked and told.
 //
 // Confined to the simulator's thread; runs on the world strand.
 
@@ -10,10 +11,12 @@
 #include <memory>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/base/random.h"
 #include "tests/sim/history.h"
 #include "tests/sim/planted_bugs.h"
+#include "tests/sim/retry_rules.h"
 #include "tests/sim/scheduler.h"
 
 namespace etcdd::sim {
@@ -37,16 +40,23 @@ class Sender {
 
   Sender(int number, uint64_t seed, const ClientWorld& world);
 
-  // `done` runs when the operation is answered, or when it will not be; it may be empty.
+  // One attempt. `done` runs when it is answered, or when it will not be; it may be empty.
   void Send(SimMember* member, Operation operation, Done done);
-  // The same through the member that it used last, mostly. Waits until there is one.
+  // A call with all its retries, which may go to other members. `done` gets the last attempt.
+  void Call(SimMember* first, Operation operation, Done done);
+  // A call with a random library, through the member that it used last, mostly. Waits until there
+  // is one.
   void Send(Operation operation, Done done);
   // The next request goes to any member.
   void Roam() { favourite_ = nullptr; }
   // Lets the client give up at about the time at which the operation takes effect.
   void Hurry(Operation* operation);
+  // Gives the operation a deadline below the members' request timeout, or above it, or none.
+  void DrawDeadline(Operation* operation);
 
-  // Runs `task` after a random time, unless stopped.
+  // Runs `task` after this time, unless stopped.
+  void After(absl::Duration time, std::function<void()> task);
+  // The same after a random time.
   void Within(absl::Duration at_most, std::function<void()> task);
   // Chooses no member any more; what is under way may still be answered.
   void Stop() { stopped_ = true; }
@@ -58,7 +68,16 @@ class Sender {
  private:
   struct Pending;
 
+  // The status is OK unless the attempt has failed before its first message.
+  using Ended = std::function<void(Operation&, const absl::Status&)>;
+
   SimMember* PickMember();
+  void Attempt(SimMember* member, Operation operation, Ended ended);
+  void AttemptAndRetry(SimMember* member, Operation operation, RetryCount count, Done done);
+  // Sends `next` with the time that `last` has left. If there is none, `done` gets `last`.
+  void Follow(const Operation* last, absl::Duration pause, Operation next, RetryCount count,
+              Done done);
+  void LogInAndRepeat(const Operation* last, absl::Duration pause, RetryCount count, Done done);
   RequestOptions OptionsFor(const Operation& operation);
   void OnMessage(Pending& pending, const std::string& message, const Position& sent_at);
   void Note(const Pending& pending, const Position& sent_at, Operation* operation) const;

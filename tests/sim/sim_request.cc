@@ -8,6 +8,7 @@
 
 #include "server/base/check.h"
 #include "server/base/retry_elsewhere.h"
+#include "server/base/write_answer.h"
 
 namespace etcdd::sim {
 namespace {
@@ -24,7 +25,7 @@ class MemberEnd : public SimRequest, public Context {
     if (name != "token" || options_.token.empty()) return std::nullopt;
     return options_.token;
   }
-  bool is_grpc() const override { return options_.from_go_client; }
+  bool is_grpc() const override { return options_.from_go_client || options_.from_jetcd; }
   std::string_view peer() const override { return "client:1"; }
   std::string_view certificate_common_name() const override { return options_.certificate_name; }
   base::MemoryOwner* memory_owner() const override { return options_.owner.get(); }
@@ -191,7 +192,9 @@ void SimRequest::Arrive() {
     deadline_ = ends_.clock->Monotonic() + options_.timeout;
     ends_.strand->PostAfter(options_.timeout, [self = shared_from_this()] {
       if (self->finished_) return;
-      self->SendStatus(absl::DeadlineExceededError("context deadline exceeded"));
+      const bool is_unary = self->ends_.dispatcher->Classify(self->options_.method) ==
+                            rpc::Dispatcher::MethodKind::kUnary;
+      self->SendStatus(base::AnswerAtDeadline(is_unary && self->options_.from_go_client));
       self->EndAtMember();
     });
   }

@@ -24,7 +24,9 @@ struct RequestOptions {
   std::string method;
   std::string message;    // the first one
   bool has_more = false;  // false: the client closes its side behind the first message
+  // At most one of them; neither: from the JSON gateway.
   bool from_go_client = false;
+  bool from_jetcd = false;
   std::string token;
   std::string certificate_name;
   std::shared_ptr<base::MemoryOwner> owner;           // its connection; may be null

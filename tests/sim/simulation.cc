@@ -77,6 +77,19 @@ const char* RareAnswer(const Operation& operation) {
   return levels > kDeepTxnLevels ? "deep Txn carried out" : nullptr;
 }
 
+// The probe for a write that is sent again; null for other requests.
+const char* RepeatedWrite(const Operation& attempt) {
+  if (attempt.kind != OperationKind::kKv || attempt.read_only) return nullptr;
+  switch (attempt.retry) {
+    case Retry::kTransparent: return "write repeated by gRPC";
+    case Retry::kByLibrary: return "write repeated by its library";
+    case Retry::kAfterLogin:
+      return attempt.from_jetcd ? "write repeated by jetcd after a login"
+                                : "write repeated by the Go client after a login";
+    default: return nullptr;
+  }
+}
+
 }  // namespace
 
 Simulation::Simulation(SimulationOptions options) : options_(std::move(options)) {
@@ -401,6 +414,13 @@ void Simulation::Settle() {
 
 void Simulation::Check() {
   for (const auto& watcher : watchers_) watcher->MarkOpen();
+  for (const Operation& operation : history_.operations) {
+    const SimMember& member = cluster_->member(operation.member);
+    if (operation.patience == absl::InfiniteDuration() && operation.result == Result::kPending &&
+        member.running() && member.life() == operation.member_life) {
+      Fail("a request without a deadline gets no answer: " + operation.Describe());
+    }
+  }
   KvFacts kv;
   for (std::string& text : CheckKv(history_, log_, &kv)) Fail(std::move(text));
   LeaseFacts leases;
@@ -444,6 +464,8 @@ void Simulation::CountFacts(const KvFacts& kv, const LeaseFacts& leases, const L
   count("key withdrawn from a queue", locks.withdrawn);
   for (const Operation& operation : history_.operations) {
     if (const char* probe = RareAnswer(operation)) trace_.Count(probe);
+    if (const char* probe = RepeatedWrite(operation)) trace_.Count(probe);
+    count("repeated write acknowledged", operation.call_id != operation.id && operation.Changed());
     count("request answered", operation.result == Result::kOk ? 1 : 0);
     const bool open =
         operation.result == Result::kUnknown || operation.result == Result::kPending;

@@ -109,7 +109,11 @@ class Simulation {
   void Send(SimMember* member, Operation operation, Sender::Done done) {
     probe_->Send(member, std::move(operation), std::move(done));
   }
-  // The same, run to its end: at most `patience`, times the pace.
+  // The same with the retries of its library. `done` gets the last attempt.
+  void Call(SimMember* first, Operation operation, Sender::Done done) {
+    probe_->Call(first, std::move(operation), std::move(done));
+  }
+  // One attempt, run to its end: at most `patience`, times the pace.
   Operation Ask(SimMember* member, Operation operation,
                 absl::Duration patience = absl::Seconds(10));
 

@@ -66,13 +66,18 @@ class ChainSearch {
     const Certificate& leaf = *chain_.front();
     if (CertificateFault fault = OwnFault(leaf); fault.any()) return fault;
     for (const CertificatePtr& each : Trusted(leaf.subject)) {
-      if (each->der == leaf.der) return WholeFault();
+      if (each->der != leaf.der) continue;
+      trusted_key_ = leaf.raw_key;
+      return WholeFault();
     }
     if (Extend()) return {};
     if (refusal_.any()) return refusal_;
     return {X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
             absl::StrCat("x509: certificate signed by unknown authority", hint_)};
   }
+
+  // Requires: Run has found no fault.
+  absl::string_view trusted_key() const { return trusted_key_; }
 
  private:
   const std::vector<CertificatePtr>& Trusted(absl::string_view subject) {
@@ -155,6 +160,7 @@ class ChainSearch {
 
   bool ChainStands() {
     CertificateFault fault = WholeFault();
+    trusted_key_ = chain_.back()->raw_key;
     if (!fault.any()) return true;
     if (!refusal_.any()) refusal_ = std::move(fault);
     return false;
@@ -183,6 +189,7 @@ class ChainSearch {
   const absl::Time now_;
   std::map<absl::string_view, std::vector<CertificatePtr>> trusted_;  // by the names asked for
   std::vector<const Certificate*> chain_;
+  absl::string_view trusted_key_;
   int tried_ = 0;
   std::string hint_;          // why the first signer of the right name is none
   CertificateFault refusal_;  // what was wrong with the first chain that was whole
@@ -191,8 +198,11 @@ class ChainSearch {
 }  // namespace
 
 CertificateFault ChainFault(const std::vector<CertificatePtr>& shown, X509_STORE_CTX* store,
-                            CertificateUse use, absl::Time now) {
-  return ChainSearch(shown, store, use, now).Run();
+                            CertificateUse use, absl::Time now, std::string* trusted_key) {
+  ChainSearch search(shown, store, use, now);
+  CertificateFault fault = search.Run();
+  if (!fault.any() && trusted_key != nullptr) *trusted_key = std::string(search.trusted_key());
+  return fault;
 }
 
 }  // namespace etcdd::net

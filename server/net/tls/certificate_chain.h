@@ -35,7 +35,8 @@ struct CertificateFault {
 enum class CertificateUse { kClient, kServer };
 
 // `shown`: the certificate, then all that came with it. `store` finds the trusted ones by name.
+// Without a fault, `trusted_key` gets the key of the trusted certificate at the chain's end.
 CertificateFault ChainFault(const std::vector<CertificatePtr>& shown, X509_STORE_CTX* store,
-                            CertificateUse use, absl::Time now);
+                            CertificateUse use, absl::Time now, std::string* trusted_key = nullptr);
 
 }  // namespace etcdd::net

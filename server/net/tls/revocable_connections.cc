@@ -10,10 +10,12 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/net/tls/tls_verify.h"
 
 namespace etcdd::net {
 
 std::string RevocationText(const std::string& serial) {
+  if (IsAuthorityId(serial)) return "tls: the certificate's CA is no longer trusted";
   return absl::StrCat("transport: certificate serial ", absl::BytesToHexString(serial), " revoked");
 }
 
@@ -72,6 +74,11 @@ void RevocableConnections::Revoke(const std::shared_ptr<const RevokedSerials>& r
     if (socket->EndIfIn(*revoked)) ++ended[*socket->revoked.load()];
   }
   for (const auto& each : ended) {
+    if (IsAuthorityId(each.first)) {
+      ETCDD_LOG(kWarn, "closed the connections of a CA that is no longer trusted",
+                {{"connections", each.second}});
+      continue;
+    }
     ETCDD_LOG(kWarn, "closed the connections of a revoked certificate",
               {{"crl-file", path},
                {"serial", absl::BytesToHexString(each.first)},

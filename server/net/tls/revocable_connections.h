@@ -1,7 +1,7 @@
 #pragma once
 
-// The open connections whose certificates a later CRL may revoke. To end one, this shuts its socket
-// down. That wakes whichever thread has the connection, and its next read or write fails.
+// The open connections that a later CRL, or the removal of their CA, may end. To end one, this
+// shuts its socket down. That wakes the connection's thread, whose next read or write fails.
 //
 // Thread-safe.
 
@@ -16,7 +16,7 @@
 
 namespace etcdd::net {
 
-// etcd's text for a certificate with this serial number in the CRL.
+// Why a connection ends for this serial number (in etcd's words), or for this AuthorityId.
 std::string RevocationText(const std::string& serial);
 
 class RevocableConnections {
@@ -26,8 +26,8 @@ class RevocableConnections {
   // Registers one connection. Destroy it before `fd` is closed.
   class Entry {
    public:
-    // `serials` are those of all certificates that the other side has shown. If one is revoked
-    // already, so is the entry.
+    // `serials` are those of all certificates that the other side has shown, and may include the
+    // AuthorityId of their CA (tls_verify.h). If one is revoked already, so is the entry.
     Entry(std::shared_ptr<RevocableConnections> all, int fd, std::vector<std::string> serials);
     ~Entry();
     Entry(const Entry&) = delete;

@@ -49,6 +49,15 @@ absl::Status OpensslFailure(const char* what) {
   return absl::InvalidArgumentError(absl::StrCat("tls: ", what, ": ", TakeOpensslError()));
 }
 
+RevokedSerials AuthorityIds(const std::vector<X509Ptr>& authorities) {
+  RevokedSerials ids;
+  for (const X509Ptr& each : authorities) {
+    const auto parsed = ParseCertificate(each.get());
+    if (parsed.ok()) ids.insert(AuthorityId(std::string((*parsed)->raw_key)));
+  }
+  return ids;
+}
+
 // ALPN's form of a list: each name behind its length.
 std::string AlpnWire(const std::vector<std::string>& protocols) {
   std::string wire;
@@ -81,8 +90,9 @@ class TlsContext::Files {
   absl::Status Open(base::FileSystem& fs);
   // Re-reads what has changed, and what failed last time; blocks.
   void Refresh();
-  // Whether the CRL file has changed, or failed last time; blocks.
-  bool IsCrlStale();
+  // Whether a file that can end connections has changed, or failed last time; blocks.
+  bool AreRevocationsStale();
+  bool follows_cas() const { return FollowsTrustedCas(config_, role_ == Role::kClient); }
   // Does not wait for a reading.
   std::shared_ptr<const TlsState> state() {
     const absl::MutexLock lock(&state_mu_);
@@ -111,6 +121,7 @@ class TlsContext::Files {
   absl::Status ReadKey(base::FileSystem& fs);
   absl::Status ReadCa(base::FileSystem& fs);
   absl::Status ReadCrl(base::FileSystem& fs);
+  void EndRevokedConnections();
   // Makes a new state of what was read.
   absl::Status Build(base::FileSystem& fs);
   std::vector<Validity> Validities() const;
@@ -139,6 +150,7 @@ class TlsContext::Files {
   CertificateAndKey own_;
   std::vector<X509Ptr> authorities_;
   std::shared_ptr<const RevokedSerials> revoked_;
+  RevokedSerials former_authorities_;  // the AuthorityId of each CA that has left the file
 
   absl::Mutex state_mu_;
   std::shared_ptr<const TlsState> state_ ABSL_GUARDED_BY(state_mu_);
@@ -181,9 +193,10 @@ bool TlsContext::Files::AnyChange() {
   return any;
 }
 
-bool TlsContext::Files::IsCrlStale() {
+bool TlsContext::Files::AreRevocationsStale() {
   const absl::MutexLock lock(&reading_mu_);
-  return !crl_status_.ok() || StampOf(crl_.path) != crl_.stamp;
+  if (follows_cas() && (!ca_status_.ok() || StampOf(ca_.path) != ca_.stamp)) return true;
+  return !crl_.path.empty() && (!crl_status_.ok() || StampOf(crl_.path) != crl_.stamp);
 }
 
 void TlsContext::Files::Refresh() {
@@ -285,7 +298,13 @@ absl::Status TlsContext::Files::ReadKey(base::FileSystem& fs) {
 
 absl::Status TlsContext::Files::ReadCa(base::FileSystem& fs) {
   if (ca_.path.empty()) return absl::OkStatus();
-  ETCDD_ASSIGN_OR_RETURN(authorities_, LoadAuthorities(fs, ca_.path));
+  ETCDD_ASSIGN_OR_RETURN(std::vector<X509Ptr> loaded, LoadAuthorities(fs, ca_.path));
+  if (follows_cas()) {
+    former_authorities_.merge(AuthorityIds(authorities_));
+    for (const std::string& id : AuthorityIds(loaded)) former_authorities_.erase(id);
+    EndRevokedConnections();
+  }
+  authorities_ = std::move(loaded);
   return absl::OkStatus();
 }
 
@@ -293,8 +312,17 @@ absl::Status TlsContext::Files::ReadCrl(base::FileSystem& fs) {
   if (crl_.path.empty()) return absl::OkStatus();
   ETCDD_ASSIGN_OR_RETURN(RevokedSerials serials, LoadRevokedSerials(fs, crl_.path));
   revoked_ = std::make_shared<const RevokedSerials>(std::move(serials));
-  connections_->Revoke(revoked_, crl_.path);
+  EndRevokedConnections();
   return absl::OkStatus();
+}
+
+void TlsContext::Files::EndRevokedConnections() {
+  if (revoked_ != nullptr && former_authorities_.empty()) {  // spares the copy of a long list
+    return connections_->Revoke(revoked_, crl_.path);
+  }
+  auto all = std::make_shared<RevokedSerials>(former_authorities_);
+  if (revoked_ != nullptr) all->insert(revoked_->begin(), revoked_->end());
+  connections_->Revoke(all, crl_.path);
 }
 
 absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
@@ -415,11 +443,11 @@ TlsContext::~TlsContext() { destroyed_->Notify(); }
 
 absl::Status TlsContext::Open(base::FileSystem& fs) {
   ETCDD_RETURN_IF_ERROR(files_->Open(fs));
-  if (config_.crl_file.empty()) return absl::OkStatus();
+  if (config_.crl_file.empty() && !files_->follows_cas()) return absl::OkStatus();
   return os::RunDetached([weak = std::weak_ptr<Files>(files_), destroyed = destroyed_] {
     while (!destroyed->WaitForNotificationWithTimeout(kCrlPollInterval)) {
       const std::shared_ptr<Files> files = weak.lock();
-      if (files != nullptr && files->IsCrlStale()) files->Refresh();
+      if (files != nullptr && files->AreRevocationsStale()) files->Refresh();
     }
   });
 }

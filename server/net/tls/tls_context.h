@@ -3,7 +3,7 @@
 // From a TlsConfig to what new connections need of OpenSSL, and the files behind it kept fresh:
 // before every handshake a detached thread looks whether certificate, key, CA bundle or CRL have
 // changed (one stat each) and then reads them anew. Running connections keep what they began with,
-// except that a new CRL ends those that it revokes. So the CRL is also looked at every second.
+// unless a new CRL revokes them or a client's CA is removed. So a thread also looks every second.
 // A new file that is missing, wrong or hangs changes nothing: what was read before stays in force,
 // and the next handshake tries the file again.
 //
@@ -76,7 +76,7 @@ class TlsContext {
   const TlsConfig config_;
   const std::shared_ptr<Files> files_;  // shared with a reading that hangs
   os::FreshReading reading_;
-  // Shared with the thread that polls the CRL.
+  // Shared with the thread that polls the CRL and the CA bundle.
   const std::shared_ptr<absl::Notification> destroyed_ = std::make_shared<absl::Notification>();
   absl::Mutex refusals_mu_;
   base::RepeatedLines refusals_ ABSL_GUARDED_BY(refusals_mu_);

@@ -1,6 +1,7 @@
 #include "server/net/tls/tls_verify.h"
 
 #include <openssl/err.h>
+#include <openssl/sha.h>
 #include <openssl/sslerr.h>
 
 #include <algorithm>
@@ -82,7 +83,7 @@ bool IsAllowed(const Certificate& leaf, const TlsConfig& config) {
 
 // What speaks against the certificate.
 CertificateFault FindFault(const std::vector<CertificatePtr>& shown, X509_STORE_CTX* store,
-                           const TlsHandshakeFacts& facts) {
+                           const TlsHandshakeFacts& facts, std::string* trusted_key) {
   const Certificate& leaf = *shown.front();
   constexpr char kNotVerified[] = "tls: failed to verify certificate: ";
   const EVP_PKEY* const proven = X509_get0_pubkey(X509_STORE_CTX_get0_cert(store));
@@ -96,7 +97,8 @@ CertificateFault FindFault(const std::vector<CertificatePtr>& shown, X509_STORE_
     }
   }
   const CertificateUse use = facts.dialing ? CertificateUse::kServer : CertificateUse::kClient;
-  const CertificateFault fault = ChainFault(shown, store, use, base::NewSystemClock()->Wall());
+  const CertificateFault fault =
+      ChainFault(shown, store, use, base::NewSystemClock()->Wall(), trusted_key);
   if (fault.any() && uses_secrets) {
     return {fault.error,
             absl::StrCat(kNotVerified, "the peer has no secret of this --peer-tls-secret-file")};
@@ -152,6 +154,20 @@ std::string RemoteAlertText(int alert) {
 
 }  // namespace
 
+bool FollowsTrustedCas(const TlsConfig& config, bool dialing) {
+  return !dialing && !config.for_peers && !config.trusted_ca_file.empty();
+}
+
+// A zero byte and a hash. A serial number has no zero in front.
+std::string AuthorityId(std::string_view key) {
+  std::string id(1 + SHA256_DIGEST_LENGTH, '\0');
+  SHA256(reinterpret_cast<const unsigned char*>(key.data()), key.size(),
+         reinterpret_cast<unsigned char*>(&id[1]));
+  return id;
+}
+
+bool IsAuthorityId(std::string_view id) { return id.size() > 1 && id[0] == '\0'; }
+
 void SetHandshakeFacts(SSL* ssl, TlsHandshakeFacts* facts) {
   ETCDD_CHECK(SSL_set_ex_data(ssl, FactsIndex(), facts) == 1);
   SSL_set_msg_callback(ssl, WatchHandshake);
@@ -177,9 +193,13 @@ int VerifyCertificate(X509_STORE_CTX* store, void*) {
       ParseShown(message, SSL_version(ssl) == TLS1_3_VERSION);
   CertificateFault fault;
   if (shown.ok()) {
-    fault = FindFault(*shown, store, *facts);
+    std::string trusted_key;
+    fault = FindFault(*shown, store, *facts, &trusted_key);
     if (!fault.any() && facts->revoked != nullptr) {
       for (const CertificatePtr& each : *shown) facts->serials.emplace_back(each->serial);
+    }
+    if (!fault.any() && FollowsTrustedCas(*facts->config, facts->dialing)) {
+      facts->serials.push_back(AuthorityId(trusted_key));
     }
     if (!fault.any()) facts->verified = std::move(shown->front());
   } else {

@@ -7,6 +7,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/net/tls/certificate.h"
@@ -24,9 +25,19 @@ struct TlsHandshakeFacts {
   std::shared_ptr<const RevokedSerials> revoked;
   std::string certificate_message;  // as the other side sent it; kept until it is judged
   CertificatePtr verified;          // the other side's certificate, once it is taken
-  std::vector<std::string> serials;  // of all that were shown with it, if there is a CRL
+  // What ends the connection once it is revoked: the serials of all that were shown if there is a
+  // CRL, and the AuthorityId of the chain if FollowsTrustedCas.
+  std::vector<std::string> serials;
   std::string refusal;  // why the certificate was refused, in Go's words; empty: it was not
 };
+
+// Whether a connection ends when its CA leaves the trusted CA file. That holds only for clients: a
+// rotation would cut all connections between the members at once, with the writes in flight.
+bool FollowsTrustedCas(const TlsConfig& config, bool dialing);
+// Identifies a CA by its key, so a CA that is issued again stays the same. No serial number equals
+// such an ID.
+std::string AuthorityId(std::string_view key);
+bool IsAuthorityId(std::string_view id);
 
 // Hangs `facts` to `ssl`, which it must outlive.
 void SetHandshakeFacts(SSL* ssl, TlsHandshakeFacts* facts);

@@ -1,4 +1,5 @@
-"""A new CRL ends the open connections of the certificates in it, and no others."""
+"""A new CRL ends the open connections of the certificates in it, and no others. So does the
+removal of a CA for the connections of its clients."""
 
 import pathlib
 import tempfile
@@ -79,6 +80,29 @@ class RevocationTest(ProxyTest):
     def test_clients_of_the_proxy(self):
         proxy = self.proxy(self.member().start().endpoint, "grpc-proxy", *self.client_flags())
         self.check_clients(proxy, proxy.address)
+
+    def test_a_removed_ca_loses_its_clients(self):
+        folder = self.crl.parent
+        old, trusted = certificates.Authority(folder, "old"), folder / "trusted"
+
+        def trust(*authorities):
+            text = "".join(pathlib.Path(each.ca).read_text("ascii") for each in authorities)
+            (folder / "next").write_text(text)
+            (folder / "next").rename(trusted)
+
+        trust(old, self.authority)
+        m = self.member(*self.client_flags()[:2], f"--trusted-ca-file={trusted}")
+        m.client_scheme = "https"
+        m.start()
+        identity = old.issue("old")
+        stream, _ = self.watch(m.endpoint, identity)
+        _, use_good = self.watch(m.endpoint, self.authority.issue("good"))
+        trust(self.authority)
+        self.until("the connection is closed", lambda: "no longer trusted" in m.log_text())
+        self.assertEqual(stream.code(), grpc.StatusCode.UNAVAILABLE)
+        use_good()
+        trust(self.authority, old)
+        self.watch(m.endpoint, identity)[1]()
 
     def test_a_missing_or_partial_file_ends_nothing(self):
         m = self.tls_member()

@@ -58,8 +58,11 @@ class Client(threading.Thread):
         self.done += 1
 
     def run(self):
-        kept = self.channel()
+        kept, shown = self.channel(), self.identity
         while not self.over:
+            if shown is not self.identity:  # the members close it when they drop its CA
+                kept.close()
+                kept, shown = self.channel(), self.identity
             try:
                 if self.fresh:
                     with self.channel() as channel:

@@ -1,11 +1,16 @@
 #!/bin/sh
 # Installs the member in this folder as the systemd service etcdd. Run it as root on its machine:
 #
-#   sh install.sh [PACKAGE.deb]
+#   sh install.sh [PACKAGE.deb | TARBALL.tar.gz]
 #
 # Leave out the package if the service is installed already. You can run the script again at any
-# time. It restarts the member only for new settings or a new program. If that fails, it puts the
-# earlier files back. ETCDD_WAIT_SECONDS says how long a member may take to serve again.
+# time. It restarts the member only for new settings, secrets or a new program. If that fails, it
+# puts the earlier files back. It reads these variables:
+#
+#   ETCDD_WAIT_SECONDS=N       how long a member may take to serve again
+#   ETCDD_ALLOW_DOWNTIME=yes   restart a voter that the quorum needs because another one is down
+#   ETCDD_START=yes            also start a member that was stopped
+#   ETCDD_NO_RESTART=yes       install only the files that a running member reloads
 set -eu
 
 folder=$(dirname -- "$0")
@@ -15,8 +20,10 @@ settings=/etc/default/etcdd
 # other is written last, so the run after an interrupted one still restarts the member.
 installed=/etc/etcdd/.installed.env
 started=/etc/etcdd/.started.env
-secrets='peer.secret backup.key backup.credentials'
-tls_files='ca.crt clients.crl server.key server.crt'
+# Exists from a change of $secrets until the member has restarted.
+new_secrets=/etc/etcdd/.new-secrets
+secrets='peer.secret backup.key'
+reloaded_files='backup.credentials ca.crt clients.crl server.key server.crt'
 wait_seconds=${ETCDD_WAIT_SECONDS:-60}
 # A member that did not serve may need the others first. This is only the time to see it exit.
 watch_seconds=2
@@ -46,7 +53,7 @@ has_settings() { grep -qs '^[[:space:]]*[^#;[:space:]]' $settings; }
 member_process() { systemctl show --value --property MainPID etcdd; }
 
 check_folder() {
-  for file in etcdd.env ca.crt server.crt server.key $secrets; do
+  for file in etcdd.env ca.crt server.crt server.key $secrets backup.credentials; do
     case $file in
       backup.*) grep -q "^[A-Z_]*=/etc/etcdd/$file" "$folder/etcdd.env" || continue ;;
     esac
@@ -86,12 +93,20 @@ check_secret_stays() {
       "new one. docs/tls-cluster.md shows how to rebuild it, and how to change a secret."
 }
 
+# Then the new file is a step of a rotation.
+shares_peer_secret() {
+  grep -E '^[^#].{31}' "$folder/peer.secret" | grep '[[:alnum:]]' |
+    grep -qsFxf - /etc/etcdd/peer.secret
+}
+
 check_nothing_is_lost() {
-  for file in $secrets; do check_secret_stays "$file"; done
+  shares_peer_secret || check_secret_stays peer.secret
+  check_secret_stays backup.key
   # The same member of the same cluster gets a new key when the CA is rotated.
   if [ ! -e /etc/etcdd/peer.secret ] || [ ! -e $installed ] ||
     [ "$(setting ETCD_NAME $installed)" != "$name" ]; then
     check_secret_stays server.key
+    check_secret_stays backup.credentials
   fi
   if has_settings; then
     same $settings $installed || same $settings "$folder/etcdd.env" ||
@@ -166,7 +181,7 @@ switch_to() {
 }
 
 put_files() {
-  for file in $secrets $tls_files; do stage "$file" "/etc/etcdd/$file"; done
+  for file in $secrets $reloaded_files; do stage "$file" "/etc/etcdd/$file"; done
   stage etcdd.env $settings
   stage etcdd.env $installed
   # After an interrupted run, or in an emptied file, the present settings have never worked.
@@ -176,18 +191,66 @@ put_files() {
     copy $started $settings.earlier
     copy $started $installed.earlier
   fi
+  ! $has_new_secrets || copy /dev/null $new_secrets
   switch_to new
 }
 
 clean_up() {
   for target in $targets; do rm -f "$target.new" "$target.earlier"; done
+  [ -z "$unpacked" ] || rm -rf "$unpacked"
 }
 
-# With --force-confold, dpkg keeps the settings and asks no question.
+install_tarball() {
+  unpacked=$(mktemp -d /var/tmp/etcdd-XXXXXX)
+  tar -xzf "$package" -C "$unpacked" --strip-components 1
+  for file in etcdd etcddutl; do
+    install -- "$unpacked/$file" "/usr/local/bin/$file.new"
+    sync "/usr/local/bin/$file.new"
+    mv -f "/usr/local/bin/$file.new" "/usr/local/bin/$file"
+  done
+  install -D -m 644 -t /etc/sysusers.d "$unpacked"/systemd/*.conf
+  install -D --compare --backup=numbered -m 644 -t /etc/systemd/system "$unpacked"/systemd/*.service
+}
+
+# With --force-confold, dpkg keeps the settings and asks no question. After a rollback, dpkg's
+# record has the wrong version, so --reinstall is needed.
 install_package() {
-  [ -n "$package" ] || return 0
-  ETCDD_DO_NOT_START=yes DEBIAN_FRONTEND=noninteractive \
-    apt-get install --yes -o Dpkg::Options::=--force-confold "$(realpath -- "$package")"
+  case $package in
+    '') ;;
+    *.tar.gz) install_tarball ;;
+    *)
+      ETCDD_DO_NOT_START=yes DEBIAN_FRONTEND=noninteractive \
+        apt-get install --yes --reinstall --allow-downgrades --no-remove \
+        -o Dpkg::Options::=--force-confold "$(realpath -- "$package")"
+      ;;
+  esac
+}
+
+# The service would go on with the program of the other kind.
+check_kind_of_package() {
+  case $package in
+    '') ;;
+    *.tar.gz) [ ! -e /var/lib/dpkg/info/etcdd.md5sums ] ||
+      fail "this machine has the Debian package of etcdd. Give a package, not a tarball." ;;
+    *) ! grep -qs ^ExecStart=/usr/local/ /etc/systemd/system/etcdd.service ||
+      fail "this machine has etcdd from a tarball. Give a tarball, not a package." ;;
+  esac
+}
+
+# For roll_back. After an interrupted run, the copy is there already.
+keep_program() {
+  [ -n "$package" ] && program=$(command -v etcdd) || return 0
+  targets="$targets $program"
+  if has_new_program && [ -e "$program.earlier" ]; then return; fi
+  cp -p -- "$program" "$program.new"
+  sync "$program.new"
+  mv -f "$program.new" "$program.earlier"
+}
+
+has_new_program() {
+  running=/proc/$(member_process)/exe
+  path=$(readlink "$running") || return 1
+  [ "$path" != "${path% (deleted)}" ] && ! same "$running" "${path% (deleted)}"
 }
 
 has_exited() {
@@ -197,17 +260,43 @@ has_exited() {
   esac
 }
 
-# A service stays active when its cluster loses the quorum. So this asks the member, for longer than
-# an election takes. It uses bash, because minimal systems lack curl.
-has_no_leader() {
+# It uses bash, because minimal systems lack curl.
+metrics() {
   socket=$(setting ETCD_LISTEN_METRICS_URLS $started | tr -d '[]' |
     sed -n 's|,.*||; s|^http://\(.*\):\([0-9]*\)$|/dev/tcp/\1/\2|p')
+  # shellcheck disable=SC2016
+  timeout 5 bash -c 'exec 3<>"$0" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' \
+    "$socket" 2>/dev/null
+}
+
+# A service stays active when its cluster loses the quorum. So this asks the member, for longer than
+# an election takes.
+has_no_leader() {
   for _ in 1 2 3 4 5; do
-    # shellcheck disable=SC2016
-    timeout 5 bash -c 'exec 3<>"$0" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' \
-      "$socket" 2>/dev/null | grep -qx 'etcd_server_has_leader 0' || return 1
+    metrics | grep -qx 'etcd_server_has_leader 0' || return 1
     sleep 1
   done
+}
+
+count_samples() { printf '%s\n' "$samples" | grep -c "^$1" || true; }
+
+# The metrics of the connections change at once, but do not tell a voter from a learner. The
+# member's diagnosis does, some seconds later.
+check_quorum_stays() {
+  [ "${ETCDD_ALLOW_DOWNTIME-}" != yes ] && [ -e $started ] || return 0
+  for try in 1 2 3 4 5 6 7 8 9 10; do
+    samples=$(metrics) || return 0
+    [ "$(count_samples 'etcd_server_is_learner 0')" = 1 ] || return 0
+    peers=$(($(count_samples 'etcd_network_known_peers{.* 1$') - 1))
+    [ "$(count_samples 'etcd_network_active_peers{.* 1$')" -lt $peers ] || return 0
+    if [ $try = 10 ] || [ "$(count_samples 'etcdd_condition.*"member_unreachable"')" != 0 ]; then
+      [ "$(count_samples 'etcdd_failures_tolerated [1-9]')" = 0 ] || return 0
+    fi
+    [ "$(count_samples 'etcd_server_has_leader 0')" = 0 ] || ! has_no_leader || return 0
+    sleep 1
+  done
+  fail "a member is down, and the quorum needs $name. Start that member first. To restart $name" \
+    "anyway, set ETCDD_ALLOW_DOWNTIME=yes."
 }
 
 # Fails if the member exits. One that was serving must serve again, so that a loop over the machines
@@ -231,11 +320,12 @@ roll_back() {
   journalctl -u etcdd -n 10 >&2 2>/dev/null
   if [ -n "$targets" ]; then
     switch_to earlier
-    restart_member && fail "$cause. It runs with its earlier files again. Find the cause with" \
-      "\`journalctl -u etcdd\`, and correct the folder."
+    restart_member && rm -f $new_secrets &&
+      fail "$cause. It runs with its earlier files again. Find the cause with" \
+        "\`journalctl -u etcdd\`, and correct the folder."
   fi
   fail "$cause, and it does not serve with its earlier files either. Install no other member" \
-    "until it does. See \`systemctl status etcdd\`.${package:+ It may need the earlier package.}"
+    "until it does. See \`systemctl status etcdd\`."
 }
 
 [ "$(id -u)" = 0 ] || fail "only root can install a member. Run the script with sudo."
@@ -246,14 +336,25 @@ systemctl cat etcdd >/dev/null 2>&1 || had_service=false
 if [ -n "$package" ]; then
   [ -f "$package" ] || fail "there is no file $package. Copy the package to this machine."
 elif ! $had_service; then
-  fail "the service etcdd is not installed. Name the Debian package after this script," \
-    "or install the tarball's service first."
+  fail "the service etcdd is not installed. Name the Debian package or the tarball."
 fi
 check_folder
 check_lines
 name=$(setting ETCD_NAME)
 check_address
+targets=
+unpacked=
+trap clean_up EXIT
+if [ "${ETCDD_NO_RESTART-}" = yes ]; then
+  [ -e $started ] || fail "$name is not installed yet, so leave out ETCDD_NO_RESTART."
+  shares_peer_secret || check_secret_stays peer.secret
+  verify_folder
+  for file in $reloaded_files; do stage "$file" "/etc/etcdd/$file"; done
+  switch_to new
+  exit
+fi
 check_nothing_is_lost
+check_kind_of_package
 [ -e $started ] || check_no_etcd_runs
 [ -e $started ] || check_ports_are_free
 backup=$(backup_directory)
@@ -267,27 +368,36 @@ install -d -m 755 /etc/default
 [ -d /etc/etcdd ] || install -d -m 755 /etc/etcdd
 has_new_settings=true
 if same "$folder/etcdd.env" $started && same $settings $started; then has_new_settings=false; fi
-targets=
-trap clean_up EXIT
+has_new_secrets=false
+absent_secrets=
+for file in $secrets; do
+  [ -e "/etc/etcdd/$file" ] || absent_secrets="$absent_secrets $file"
+  [ ! -e "$folder/$file" ] || same "$folder/$file" "/etc/etcdd/$file" || has_new_secrets=true
+done
+restart=false
+if $has_new_settings || $has_new_secrets || [ -e $new_secrets ] || has_new_program; then
+  restart=true
+fi
+if $restart || [ -n "$package" ]; then check_quorum_stays; fi
 
 if $had_service; then
+  keep_program
   # The new program must check the folder, because only it knows a new setting.
   install_package
-  verify_folder
+  verify_folder || { switch_to earlier && exit 1; }
   put_files
 else
   # The package comes after the settings, so it never starts a cluster of one without TLS.
   put_files
   install_package
-  verify_folder
+  # Otherwise the next run would refuse to overwrite a bad secret.
+  verify_folder || { for file in $absent_secrets; do rm -f "/etc/etcdd/$file"; done && exit 1; }
 fi
 # A lost connection must not end the script between a failed restart and the rollback.
 trap '' HUP PIPE
 systemctl daemon-reload
 
-restart=false
-if $has_new_settings || has_exited; then restart=true; fi
-case $(readlink "/proc/$(member_process)/exe") in *' (deleted)') restart=true ;; esac
+if has_exited || has_new_program; then restart=true; fi
 
 state=$(systemctl is-active etcdd) || true
 was_serving=false
@@ -296,6 +406,9 @@ if [ ! -e $started ] || ! $had_service; then
     echo "Note: /var/lib/etcdd has data. If $name does not join, see: systemctl status etcdd"
   systemctl enable etcdd
   restart_member || fail "$name exited at its start. Find the cause with: journalctl -u etcdd"
+elif [ "$state" = inactive ] && [ "${ETCDD_START-}" = yes ]; then
+  systemctl enable etcdd
+  restart_member || roll_back "$name did not start"
 elif [ "$state" = inactive ]; then
   # It may be a voter of the old site after a failover.
   echo "Note: $name was stopped, and stays so. To start it, run: systemctl enable --now etcdd"
@@ -312,4 +425,5 @@ if $has_new_settings; then
   mv -f $started.new $started
   sync /etc/etcdd
 fi
+rm -f $new_secrets
 echo "Installed $name. To read its log, run: journalctl -u etcdd"

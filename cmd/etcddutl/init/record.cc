@@ -29,6 +29,7 @@ absl::StatusOr<Record> Record::Load(const ClusterDirectory& directory) {
   }
   ETCDD_RETURN_IF_ERROR(record.ReadLists(directory));
   ETCDD_RETURN_IF_ERROR(record.ReadOpensslDatabase(directory));
+  record.RevokeSerials({});
   return record;
 }
 
@@ -140,9 +141,16 @@ size_t Record::Revoke(const std::string& name) {
   for (const Entry& each : entries_) {
     if (keys.contains(each.certificate.public_key)) serials.insert(each.certificate.serial);
   }
+  RevokeSerials(serials);
+  return serials.size();
+}
+
+void Record::RevokeSerials(const net::RevokedSerials& serials) {
   revoked_.insert(serials.begin(), serials.end());
   has_list_ |= !serials.empty();
-  return serials.size();
+  for (const auto& [folder, certificate] : entries_) {
+    if (certificate.is_for_client && IsKeyRevoked(certificate)) revoked_.insert(certificate.serial);
+  }
 }
 
 bool Record::IsKeyRevoked(const Certificate& certificate) const {

@@ -31,6 +31,9 @@ class Record {
   // Revokes the client certificates of that folder or user, and all others for their keys. Returns
   // their number, including those that were revoked already.
   size_t Revoke(const std::string& name);
+  // Revokes these, and every client certificate whose key has a revoked one. An older copy of the
+  // directory may have renewed such a key.
+  void RevokeSerials(const net::RevokedSerials& serials);
   // Whether any certificate for the same key is revoked.
   bool IsKeyRevoked(const Certificate& certificate) const;
   // Whether OpenSSL has revoked a certificate of that user whose key is unknown.

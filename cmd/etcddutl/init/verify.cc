@@ -5,9 +5,14 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
+#include "cmd/etcdd/secret_files.h"
 #include "cmd/etcddutl/init/actions.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
+#include "cmd/etcddutl/terminal.h"
+#include "server/backup/objects/encrypted_store.h"
+#include "server/backup/objects/s3/documents.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
 #include "server/base/status_macros.h"
@@ -21,6 +26,8 @@ constexpr char kOutOfStep[] =
     ". Install the newest folder. If this is it, and all clients are ready for it, move "
     "/etc/etcdd/ca.crt away";
 constexpr char kInstalledSettings[] = "/etc/default/etcdd";
+constexpr char kStartedSettings[] = "/etc/etcdd/.started.env";
+constexpr char kCredentialsFile[] = "AWS_SHARED_CREDENTIALS_FILE";
 
 std::string ValueOf(const MemberSettings& settings, const char* name, const char* otherwise = "") {
   const auto found = settings.variables.find(name);
@@ -120,6 +127,55 @@ absl::Status VerifyRevocations(base::FileSystem& disk, const std::string& folder
                   "cluster's directory, and run `etcddutl init renew`");
 }
 
+// With a bad file the member would serve, so nothing would roll it back. But its uploads would fail.
+absl::Status VerifyCredentials(const std::string& path, const std::string& text,
+                               const std::string& profile) {
+  const objects::Credentials keys = objects::ParseSharedFile(text, profile);
+  if (!keys.access_key.empty() && !keys.secret_key.empty() &&
+      std::ranges::all_of(keys.access_key + keys.session_token, absl::ascii_isgraph)) {
+    return absl::OkStatus();
+  }
+  return BadInput(path, " has no usable keys for the profile ", ForTerminal(profile),
+                  ". It needs aws_access_key_id and aws_secret_access_key");
+}
+
+// Checks the secrets that the settings use, unless the member has them already. So a fault that it
+// lives with does not prevent a renewal.
+absl::Status VerifySecrets(base::FileSystem& disk, const std::string& folder,
+                           const MemberSettings& from, const MemberSettings& to) {
+  const auto is_new = [&](const char* variable, const char* file) {
+    const auto text = base::ReadFile(disk, base::JoinPath(folder, file));
+    return ValueOf(to, variable) == Installed(file) &&
+           (ValueOf(from, variable) != Installed(file) ||
+            text != base::ReadFile(disk, Installed(file)));
+  };
+  if (is_new("ETCD_PEER_TLS_SECRET_FILE", kPeerSecret)) {
+    const absl::Status read = cmd::ReadPeerSecrets(base::JoinPath(folder, kPeerSecret)).status();
+    if (!read.ok()) return BadInput(read.message(), kPutBack);
+  }
+  if (is_new("ETCD_BACKUP_KEY_FILE", kBackupKey)) {
+    const std::string path = base::JoinPath(folder, kBackupKey);
+    ETCDD_RETURN_IF_ERROR(objects::ReadKeyFile(disk, path).status());
+    if (absl::StripAsciiWhitespace(base::ReadFile(disk, path).value_or("")).empty()) {
+      return BadInput(path, " has only blanks", kPutBack);
+    }
+  }
+  const auto profile_of = [](const MemberSettings& each) {
+    const bool reads_file =
+        each.config.backup.url.starts_with("s3:") &&
+        !each.variables.contains("AWS_ACCESS_KEY_ID") &&
+        ValueOf(each, kCredentialsFile) == Installed(kBackupCredentials);
+    return reads_file ? ValueOf(each, "AWS_PROFILE", "default") : "";
+  };
+  const std::string profile = profile_of(to);
+  if (profile.empty() ||
+      (profile == profile_of(from) && !is_new(kCredentialsFile, kBackupCredentials))) {
+    return absl::OkStatus();
+  }
+  const std::string path = base::JoinPath(folder, kBackupCredentials);
+  return VerifyCredentials(path, base::ReadFile(disk, path).value_or(""), profile);
+}
+
 // It is no error, because an older copy may be all that the operator has.
 std::string WarningOfOlderCopy(const std::string& folder) {
   const auto offered = ReadCertificate(base::JoinPath(folder, kServerCertificate));
@@ -145,6 +201,11 @@ absl::StatusOr<std::string> VerifyFolder(const Request& request) {
     return BadInput(path, ": ", harm, ". If you mean that, first copy the file to ",
                     kInstalledSettings);
   }
+  // A first install checks the folder when its files are in place already.
+  const MemberSettings running =
+      ParseMemberSettings(base::ReadFile(*disk, kStartedSettings).value_or(""))
+          .value_or(MemberSettings());
+  ETCDD_RETURN_IF_ERROR(VerifySecrets(*disk, request.dir, running, *settings));
   ETCDD_RETURN_IF_ERROR(VerifyCertificate(*disk, request.dir, settings->member.host));
   ETCDD_RETURN_IF_ERROR(VerifyTrust(request.dir));
   ETCDD_RETURN_IF_ERROR(VerifyRevocations(*disk, request.dir));

@@ -256,6 +256,32 @@ class InitTest(unittest.TestCase):
         os.truncate(self.dir / "ca/issued.pem", 99)
         self.assert_refused("revoke moved", "is damaged")
 
+    def test_a_list_from_a_newer_copy_revokes_the_renewals_of_an_older_one(self):
+        for arguments in "m1=a", "client app":
+            self.init(arguments)
+        shutil.copytree(self.dir, self.home / "newer")
+        self.init("revoke app --dir newer")
+        self.init("renew")
+        shutil.copy(self.home / "newer/ca/clients.crl", self.dir / "ca/earlier.crl")
+        self.assertIn("revoked clients: app", self.init("renew"))
+        self.assertIn(self.serial("app"), self.revoked())
+        self.assertNotIn(self.serial("admin"), self.revoked())
+
+    def test_verify_refuses_unusable_secrets(self):
+        keys = "aws_access_key_id=a\naws_secret_access_key=b\n"
+        (self.home / "aws").write_text("[default]\n" + keys)
+        self.init("m1=a --backup-url s3://bucket/a --backup-credentials-file aws")
+        for name, texts in {"peer.secret": ["", "\n", "# none\n"], "backup.key": ["", "\n" * 65],
+                            "backup.credentials": ["", "[default]\n", "[other]\n" + keys,
+                                                   "[default]\naws_access_key_id=a\n"]}.items():
+            file = self.dir / "m1" / name
+            good = file.read_text()
+            for text in texts:
+                file.write_text(text)
+                self.assert_refused("verify --dir cluster/m1", name)
+            file.write_text(good)
+        self.init("verify --dir cluster/m1")
+
     def test_a_directory_of_1_2_0(self):
         for arguments in "m1=a --set ETCD_CLIENT_CRL_FILE=", "client app", "client gone":
             self.init(arguments)

@@ -127,6 +127,18 @@ class TlsClusterPageTest(reader.PageTest):
         desk.do("cp -r good/. cluster && echo 'A=\"a # b\"' >>cluster/m1/etcdd.env")
         self.assertIn("was not serving", desk.do(_install("m1")))
 
+    def test_the_script_spares_a_voter_that_the_quorum_needs(self):
+        desk, (m1, m2, _) = self.desk, self.cluster_of(3)
+        m1.do("systemctl stop etcdd")
+        desk.insist("ETCDCTL_ENDPOINTS=10.0.0.2:2379 etcdctl put greeting hello")
+        before = m2.servers(), m2.do("cat /etc/default/etcdd")
+        desk.do("etcddutl init renew && " + _install("m2"))
+        desk.do("echo ETCD_LOG_LEVEL=info >>cluster/m2/etcdd.env")
+        self.assert_refused(desk, _install("m2"), "the quorum needs m2")
+        self.assertEqual((m2.servers(), m2.do("cat /etc/default/etcdd")), before)
+        m2.do("ETCDD_ALLOW_DOWNTIME=yes sh m2/install.sh")
+        self.assertNotEqual(m2.servers(), before[0])
+
     def test_a_mistyped_address_is_corrected(self):
         self.fresh_machines(3)
         self.desk.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.33")

@@ -98,11 +98,12 @@ def journalctl(*words):
 
 def apt_get(*words):
     """A first installation, on a machine that has its settings already, or an upgrade."""
-    *options, package = (word for word in words if word != "--allow-downgrades")
+    *options, package = (word for word in words
+                         if word not in ("--allow-downgrades", "--reinstall", "--no-remove"))
     assert options == ["install", "--yes", "-o", "Dpkg::Options::=--force-confold"]
     assert "/" in package and os.path.isfile(package)
     Service("etcdd").journal.touch()
-    if "--allow-downgrades" in words:
+    if "ETCDD_DO_NOT_START" not in os.environ:
         # The package holds the program under test. An older one is mounted over that.
         program = "/usr/local/bin/etcdd"
         if pathlib.Path("/proc/self/mountinfo").read_text("utf-8").count(f" {program} ") > 1:

@@ -32,20 +32,37 @@ etcdd_library(
   DEPENDS etcdd_client etcdd_replay etcdd_utl
   PRIVATE_DEPENDS etcdd_rocks_backend)
 
-# init. The binary holds install.sh as a string literal.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS init/install.sh)
+# init. The binary holds the scripts as string literals, which are compiled apart.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS init/install.sh cluster/remote.sh)
 file(READ init/install.sh install_script)
 file(CONFIGURE OUTPUT embedded/init_install_script.inc
   CONTENT "R\"script(@install_script@)script\"\n" @ONLY)
+file(READ cluster/remote.sh remote_script)
+file(CONFIGURE OUTPUT embedded/cluster_remote_script.inc
+  CONTENT "R\"script(@remote_script@)script\"\n" @ONLY)
+set_source_files_properties(init/scripts.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 etcdd_library(
   NAME etcdd_utl_init
   SOURCES init/actions.cc init/certificates.cc init/directory.cc init/members.cc init/next_steps.cc
     init/settings.cc init/ca_actions.cc init/client_actions.cc init/record.cc init/verify.cc
+    init/membership_log.cc init/scripts.cc
   HEADERS init/actions.h init/certificates.h init/directory.h init/layout.h init/members.h
-    init/next_steps.h init/record.h init/settings.h
+    init/next_steps.h init/record.h init/settings.h init/membership_log.h init/scripts.h
   DEPENDS etcdd_config etcdd_tls etcdd_utl OpenSSL::Crypto
   PRIVATE_DEPENDS etcdd_flags etcdd_objects)
 target_include_directories(etcdd_utl_init PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/embedded)
+
+# cluster. The planner stands alone, for its model test.
+etcdd_library(NAME etcdd_utl_cluster_plan SOURCES cluster/plan.cc HEADERS cluster/plan.h
+  PRIVATE_DEPENDS etcdd_base)
+etcdd_library(
+  NAME etcdd_utl_cluster
+  SOURCES cluster/apply.cc cluster/desired_state.cc cluster/fleet.cc cluster/probe.cc
+    cluster/remote_shell.cc cluster/restore.cc cluster/status.cc
+  HEADERS cluster/commands.h cluster/desired_state.h cluster/fleet.h cluster/probe.h
+    cluster/remote_shell.h
+  DEPENDS etcdd_utl_cluster_plan etcdd_utl_init
+  PRIVATE_DEPENDS etcdd_client etcdd_objects etcdd_stubs)
 
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc
@@ -56,9 +73,11 @@ etcdd_binary(NAME etcddutl
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc
     usage/quota.cc usage/rows.cc failover_command.cc undo/lost/lost_writes_command.cc
     doctor/checked_overview.cc init/init_command.cc set_aside_command.cc help.cc restore_command.cc
+    cluster/cluster_command.cc
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
     etcdd_member etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport
     etcdd_utl etcdd_flags etcdd_utl_archive etcdd_host etcdd_rocks_backend etcdd_utl_init
+    etcdd_utl_cluster
     etcdd_cli11 OpenSSL::Crypto)
 etcdd_define_version(etcddutl ${ETCDD_BUILD_VERSION})
 target_link_libraries(etcddutl PRIVATE etcdd_cpu_check)

@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "cmd/etcddutl/archive/archive_commands.h"
+#include "cmd/etcddutl/cluster/cluster_command.h"
 #include "cmd/etcddutl/command_line.h"
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/completion.h"
@@ -232,6 +233,7 @@ int Main(int argc, char** argv) {
       ->capture_default_str();
   app.add_option("--timeout", flags.ignored, "No effect: a locked data directory fails at once");
   AddInitCommands(app, run);
+  AddClusterCommands(app, flags.form, run);
   AddSnapshotCommands(app, flags, run);
   AddArchiveCommands(app, flags.form, run);
   AddRestoreCommand(app, flags.form, run);

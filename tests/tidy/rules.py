@@ -24,6 +24,7 @@ _FREE = r"(?<![\w.>:])(?:std::|::)?"
 BANNED = [
     (r"\bsleep_for\b|\bsleep_until\b|\bSleepFor\s*\(|" + _FREE + r"(?:usleep|nanosleep|sleep)\s*\(",
      ["cmd/etcddutl/doctor/checked_overview.cc", "cmd/etcddutl/usage/levels.cc",
+      "cmd/etcddutl/cluster/fleet.cc",
       "cmd/etcddutl/resize_command.cc",  # they ask a member again
       "tests/bench/cleanup_bench.cc",  # it waits until the process stops writing
       "server/base/disk/write_pacer.cc"],  # it slows down a job that has its own thread

@@ -7,6 +7,7 @@
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/directory.h"
 #include "cmd/etcddutl/init/layout.h"
+#include "cmd/etcddutl/init/membership_log.h"
 #include "cmd/etcddutl/init/next_steps.h"
 #include "cmd/etcddutl/init/record.h"
 #include "server/base/file_system.h"
@@ -44,6 +45,10 @@ absl::StatusOr<KeyPair> IssueForMember(const Request& request, const Certificate
   return ca.IssueForServer(member.name, hosts, request.days);
 }
 
+std::string PeerUrlOf(const MemberSettings& settings) {
+  return settings.config.initial_advertise_peer_urls[0].ToString();
+}
+
 // What --san has added to the certificates of the present members.
 absl::StatusOr<std::vector<Host>> SansInUse(const ClusterDirectory& directory) {
   std::vector<Host> hosts;
@@ -58,9 +63,11 @@ absl::StatusOr<std::vector<Host>> SansInUse(const ClusterDirectory& directory) {
 }
 
 // Writes the members of `cluster` into all settings but those of `changed`, which is being added or
-// removed. Call it before that member's folder changes, so that an interrupted run can be repeated.
+// removed, and gives them the membership `log`. Call it before that member's folder changes, so
+// that an interrupted run can be repeated.
 absl::Status UpdateLists(const ClusterDirectory& directory,
-                         const std::vector<MemberSettings>& cluster, const std::string& changed) {
+                         const std::vector<MemberSettings>& cluster, const std::string& changed,
+                         const std::string& log) {
   auto missing = directory.MembersWithoutFolder();
   if (missing.erase(changed) == 0) ETCDD_RETURN_IF_ERROR(directory.CheckNoFolderIsMissing());
   // If several folders are missing, each member stays listed until a command names it.
@@ -79,6 +86,7 @@ absl::Status UpdateLists(const ClusterDirectory& directory,
   };
   for (const MemberSettings& each : cluster) {
     if (each.member.name == changed) continue;
+    files[base::JoinPath(each.member.name, kMembershipLog)] = log;
     ETCDD_RETURN_IF_ERROR(
         update(base::JoinPath(each.member.name, kMemberSettings), kInitialCluster, list));
   }
@@ -138,7 +146,9 @@ absl::StatusOr<std::string> AddMember(const Request& request) {
   ETCDD_ASSIGN_OR_RETURN(Files shared, directory.ReadSharedFiles());
   ETCDD_ASSIGN_OR_RETURN(const std::vector<Host> sans, SansInUse(directory));
   ETCDD_ASSIGN_OR_RETURN(const KeyPair pair, IssueForMember(request, ca, added, sans));
-  ETCDD_RETURN_IF_ERROR(UpdateLists(directory, cluster, added.name));
+  ETCDD_ASSIGN_OR_RETURN(const std::string log, ReadMembershipLog(directory));
+  shared[kMembershipLog] = WithChange(log, {true, added.name}, PeerUrlOf(cluster.back()));
+  ETCDD_RETURN_IF_ERROR(UpdateLists(directory, cluster, added.name, shared[kMembershipLog]));
   record.Add(added.name, pair.certificate);
   ETCDD_RETURN_IF_ERROR(record.Save(directory, ca));
   if (record.has_list()) {
@@ -155,13 +165,18 @@ absl::StatusOr<std::string> RemoveMember(const Request& request) {
   ETCDD_RETURN_IF_ERROR(CheckName(name));
   ETCDD_ASSIGN_OR_RETURN(const auto directory, ClusterDirectory::Open(request.dir));
   std::vector<MemberSettings> cluster = directory.members();
-  const bool has_folder =
-      std::erase_if(cluster, [&name](const auto& each) { return each.member.name == name; }) > 0;
-  if (!has_folder && !directory.MembersWithoutFolder().contains(name)) {
+  const auto is_named = [&name](const auto& each) { return each.member.name == name; };
+  const auto found = std::ranges::find_if(cluster, is_named);
+  const bool has_folder = found != cluster.end();
+  const std::vector<server::Url> listed = directory.MembersWithoutFolder()[name];
+  if (!has_folder && listed.empty()) {
     return BadInput(request.dir, " has no member ", name, ". Give the name of a member's folder");
   }
+  const std::string url = has_folder ? PeerUrlOf(*found) : listed[0].ToString();
+  std::erase_if(cluster, is_named);
   ETCDD_RETURN_IF_ERROR(CheckCluster(MembersOf(cluster)));
-  ETCDD_RETURN_IF_ERROR(UpdateLists(directory, cluster, name));
+  ETCDD_ASSIGN_OR_RETURN(const std::string log, ReadMembershipLog(directory));
+  ETCDD_RETURN_IF_ERROR(UpdateLists(directory, cluster, name, WithChange(log, {false, name}, url)));
   ETCDD_RETURN_IF_ERROR(directory.UpdateScripts());
   std::string aside;
   if (has_folder) {

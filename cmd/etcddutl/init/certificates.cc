@@ -167,6 +167,12 @@ bool Certificate::IsSignedBy(const Certificate& ca) const {
   return is_signed;
 }
 
+absl::Time Certificate::End() const {
+  std::tm end{};
+  ASN1_TIME_to_tm(X509_get0_notAfter(x509.get()), &end);
+  return absl::FromTM(end, absl::UTCTimeZone());
+}
+
 bool Certificate::IsValidAt(absl::Time time) const {
   const std::time_t seconds = absl::ToTimeT(time);
   return ASN1_TIME_cmp_time_t(X509_get0_notBefore(x509.get()), seconds) <= 0 &&
@@ -210,6 +216,19 @@ absl::StatusOr<Certificate> ReadCertificate(const std::string& path) {
 
 bool Includes(const std::vector<Certificate>& all, const Certificate& one) {
   return std::ranges::find(all, one.pem, &Certificate::pem) != all.end();
+}
+
+net::RevokedSerials SerialsInList(const std::string& pem) {
+  net::RevokedSerials serials;
+  const net::BioPtr in(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+  while (const net::CrlPtr list{PEM_read_bio_X509_CRL(in.get(), nullptr, nullptr, nullptr)}) {
+    const STACK_OF(X509_REVOKED)* const entries = X509_CRL_get_REVOKED(list.get());
+    for (int i = 0; i < sk_X509_REVOKED_num(entries); ++i) {
+      serials.insert(BytesOf(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, i))));
+    }
+  }
+  ERR_clear_error();
+  return serials;
 }
 
 absl::StatusOr<std::string> RandomHex(size_t bytes) {

@@ -31,6 +31,7 @@ struct Certificate {
   bool is_for_client = false;
 
   bool IsSignedBy(const Certificate& ca) const;
+  absl::Time End() const;
   bool IsValidAt(absl::Time time) const;
   bool IsValidFor(const Host& host) const;
   bool IsOlderThan(const Certificate& other) const;
@@ -48,6 +49,9 @@ absl::StatusOr<std::vector<Certificate>> ReadCertificates(const std::string& pat
 // Returns the first.
 absl::StatusOr<Certificate> ReadCertificate(const std::string& path);
 bool Includes(const std::vector<Certificate>& all, const Certificate& one);
+
+// What a revocation list in PEM revokes. Empty if the text is no such list.
+net::RevokedSerials SerialsInList(const std::string& pem);
 
 absl::StatusOr<std::string> RandomHex(size_t bytes);
 

@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/init/layout.h"
+#include "cmd/etcddutl/init/scripts.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/disk/directories.h"
 #include "server/base/disk/files.h"
@@ -24,9 +25,6 @@ namespace {
 constexpr char kGiveDir[] =
     ". Give --dir the directory that `etcddutl init` wrote. If it is lost, rebuild it as "
     "docs/tls-cluster.md shows";
-constexpr char kInstallScriptText[] =
-#include <init_install_script.inc>
-    ;
 
 base::FileSystem& Disk() {
   static const std::unique_ptr<base::FileSystem> disk = base::NewPosixFileSystem();
@@ -72,7 +70,7 @@ Files MemberFolder(const KeyPair& pair, const MemberSettings& settings, Files fi
   files[kServerCertificate] = pair.certificate.pem;
   files[kServerKey] = pair.key;
   files[kMemberSettings] = MemberSettingsText(settings);
-  files[kInstallScript] = kInstallScriptText;
+  files[kInstallScript] = InstallScript();
   return files;
 }
 
@@ -101,7 +99,7 @@ absl::StatusOr<ClusterDirectory> ClusterDirectory::Open(const std::string& path)
   if (lock.get() < 0) return BadInput("cannot open ", path, ": ", std::strerror(errno), kGiveDir);
   // Some network file systems cannot lock a directory. No secret depends on the lock.
   if (flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-    return absl::UnavailableError("another `etcddutl init` is using " + path +
+    return absl::UnavailableError("another `etcddutl init` or `cluster` is using " + path +
                                   ". Try again when it has ended");
   }
   ClusterDirectory directory(path, std::move(lock));
@@ -234,7 +232,7 @@ absl::Status ClusterDirectory::Replace(Files files) const {
 absl::Status ClusterDirectory::UpdateScripts() const {
   Files files;
   for (const MemberSettings& each : members_) {
-    files[base::JoinPath(each.member.name, kInstallScript)] = kInstallScriptText;
+    files[base::JoinPath(each.member.name, kInstallScript)] = InstallScript();
   }
   return Replace(std::move(files));
 }

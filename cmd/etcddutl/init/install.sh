@@ -23,7 +23,7 @@ started=/etc/etcdd/.started.env
 # Exists from a change of $secrets until the member has restarted.
 new_secrets=/etc/etcdd/.new-secrets
 secrets='peer.secret backup.key'
-reloaded_files='backup.credentials ca.crt clients.crl server.key server.crt'
+reloaded_files='backup.credentials ca.crt clients.crl membership.log server.key server.crt'
 wait_seconds=${ETCDD_WAIT_SECONDS:-60}
 # A member that did not serve may need the others first. This is only the time to see it exit.
 watch_seconds=2
@@ -113,6 +113,14 @@ check_nothing_is_lost() {
       fail "$settings has settings that this script did not install." \
         "Add those that you need to etcdd.env, and move $settings away."
   fi
+}
+
+check_folder_is_not_older() {
+  log=/etc/etcdd/membership.log
+  [ ! -e $log ] ||
+    [ "$(head -c "$(wc -c <$log)" "$folder/membership.log" 2>/dev/null)" = "$(cat $log)" ] ||
+    fail "$log has a membership change that this folder lacks. Install the folder of the" \
+      "newest copy of the directory."
 }
 
 check_no_etcd_runs() {
@@ -318,11 +326,12 @@ roll_back() {
   [ "$wait_seconds" -ge 60 ] || wait_seconds=60
   ! has_exited || cause="$name exited at its start"
   journalctl -u etcdd -n 10 >&2 2>/dev/null
+  last=$(journalctl -u etcdd -n 50 2>/dev/null | grep -E '"level":"(warn|error|fatal)"' | tail -n 1)
   if [ -n "$targets" ]; then
     switch_to earlier
     restart_member && rm -f $new_secrets &&
       fail "$cause. It runs with its earlier files again. Find the cause with" \
-        "\`journalctl -u etcdd\`, and correct the folder."
+        "\`journalctl -u etcdd\`, and correct the folder.${last:+ Its last error: $last}"
   fi
   fail "$cause, and it does not serve with its earlier files either. Install no other member" \
     "until it does. See \`systemctl status etcdd\`."
@@ -348,12 +357,14 @@ trap clean_up EXIT
 if [ "${ETCDD_NO_RESTART-}" = yes ]; then
   [ -e $started ] || fail "$name is not installed yet, so leave out ETCDD_NO_RESTART."
   shares_peer_secret || check_secret_stays peer.secret
+  check_folder_is_not_older
   verify_folder
   for file in $reloaded_files; do stage "$file" "/etc/etcdd/$file"; done
   switch_to new
   exit
 fi
 check_nothing_is_lost
+check_folder_is_not_older
 check_kind_of_package
 [ -e $started ] || check_no_etcd_runs
 [ -e $started ] || check_ports_are_free
@@ -384,14 +395,20 @@ if $had_service; then
   keep_program
   # The new program must check the folder, because only it knows a new setting.
   install_package
-  verify_folder || { switch_to earlier && exit 1; }
+  if ! verify_folder; then
+    switch_to earlier
+    exit 1
+  fi
   put_files
 else
   # The package comes after the settings, so it never starts a cluster of one without TLS.
   put_files
   install_package
-  # Otherwise the next run would refuse to overwrite a bad secret.
-  verify_folder || { for file in $absent_secrets; do rm -f "/etc/etcdd/$file"; done && exit 1; }
+  if ! verify_folder; then
+    # Otherwise the next run would refuse to overwrite a bad secret.
+    for file in $absent_secrets; do rm -f "/etc/etcdd/$file"; done
+    exit 1
+  fi
 fi
 # A lost connection must not end the script between a failed restart and the rollback.
 trap '' HUP PIPE

@@ -27,6 +27,7 @@ inline constexpr char kServerKey[] = "server.key";
 inline constexpr char kPeerSecret[] = "peer.secret";
 inline constexpr char kBackupKey[] = "backup.key";
 inline constexpr char kBackupCredentials[] = "backup.credentials";
+inline constexpr char kMembershipLog[] = "membership.log";
 inline constexpr char kInstallScript[] = "install.sh";
 
 // A client's folder.

@@ -127,7 +127,7 @@ absl::Status VerifyRevocations(base::FileSystem& disk, const std::string& folder
                   "cluster's directory, and run `etcddutl init renew`");
 }
 
-// With a bad file the member would serve, so nothing would roll it back. But its uploads would fail.
+// With a bad file the member would serve, so nothing would roll it back. Its uploads would fail.
 absl::Status VerifyCredentials(const std::string& path, const std::string& text,
                                const std::string& profile) {
   const objects::Credentials keys = objects::ParseSharedFile(text, profile);
@@ -161,10 +161,9 @@ absl::Status VerifySecrets(base::FileSystem& disk, const std::string& folder,
     }
   }
   const auto profile_of = [](const MemberSettings& each) {
-    const bool reads_file =
-        each.config.backup.url.starts_with("s3:") &&
-        !each.variables.contains("AWS_ACCESS_KEY_ID") &&
-        ValueOf(each, kCredentialsFile) == Installed(kBackupCredentials);
+    const bool reads_file = each.config.backup.url.starts_with("s3:") &&
+                            !each.variables.contains("AWS_ACCESS_KEY_ID") &&
+                            ValueOf(each, kCredentialsFile) == Installed(kBackupCredentials);
     return reads_file ? ValueOf(each, "AWS_PROFILE", "default") : "";
   };
   const std::string profile = profile_of(to);

@@ -287,7 +287,7 @@ class InitTest(unittest.TestCase):
             self.init(arguments)
         for file in "ca/issued.pem", "ca/clients.crl", "m1/clients.crl", "m1/install.sh":
             (self.dir / file).unlink()
-        serials = {self.serial("app")}
+        serials = {self.serial("app"), self.serial("gone")}
         self.init("renew")
         self.assertNotIn("ETCD_CLIENT_CRL_FILE", self.variables("m1/etcdd.env"))
         self.assertTrue((self.dir / "m1/install.sh").exists())

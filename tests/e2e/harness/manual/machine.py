@@ -135,6 +135,11 @@ class Machine:
         self.write(place, "")
         self.do(f"mount -n --bind -o ro {os.path.abspath(program)} {place}")
 
+    def install_copy(self, name, program):
+        """Replaces /usr/local/bin/NAME with a file that a package can replace in turn."""
+        place = f"/usr/local/bin/{name}"
+        self.do(f"umount -n --lazy {place} && install {program} {place}")
+
     def run(self, command):
         """(exit code, output). Answers questions for a password or a yes."""
         self._shell.stdin.write(

@@ -103,6 +103,8 @@ def apt_get(*words):
     assert options == ["install", "--yes", "-o", "Dpkg::Options::=--force-confold"]
     assert "/" in package and os.path.isfile(package)
     Service("etcdd").journal.touch()
+    if os.path.getsize(package):  # a test's package is empty, or a tar file of programs
+        subprocess.run(["tar", "-xf", package, "-C", "/usr/local/bin"], check=True)
     if "ETCDD_DO_NOT_START" not in os.environ:
         # The package holds the program under test. An older one is mounted over that.
         program = "/usr/local/bin/etcdd"

@@ -45,6 +45,7 @@ case $* in
   "systemctl show "*" Id $last") echo "$last.service" ;;
   "systemctl show "*" MainPID $last") find_state && echo "$pid" ;;
   "systemctl show "*" SubState $last") find_state && echo $substate ;;
+  "systemctl show "*" StatusText $last") ;;
   # A service counts as installed once it has a journal.
   "systemctl cat $last" | "systemctl enable $last") [ -e "/run/$last.log" ] ;;
   *) exec /usr/bin/python3 -S "${0%.sh}.py" "$@" ;;

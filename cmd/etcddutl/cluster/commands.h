@@ -1,0 +1,41 @@
+#pragma once
+
+// `cluster apply`, `cluster status` and `cluster restore` (docs/reference/cluster-command.md).
+//
+// The calls block, and print to stdout.
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+
+namespace etcdd::utl::cluster {
+
+struct Options {
+  std::string dir = "cluster";
+  std::string ssh_user = "root";                 // empty: the configuration of ssh decides
+  std::map<std::string, std::string> ssh_hosts;  // by a member's name or address
+  absl::Duration timeout;
+  bool is_dry_run = false;
+  bool yes = false;
+};
+
+// `package` may be empty.
+absl::Status Apply(const Options& options, const std::string& package, bool allows_downtime);
+
+// An error also means that something differs or expires soon.
+absl::Status PrintStatus(const Options& options, bool is_json);
+
+struct RestoreTarget {
+  std::string backup;  // a snapshot file on this machine, or a URL; empty: the members' archive
+  // Flags of `restore`, each as one word.
+  std::vector<std::string> state_flags;  // they choose the state
+  std::string revision_flag;             // empty: the revision is bumped
+  bool skips_hash_check = false;
+};
+
+absl::Status Restore(const Options& options, const RestoreTarget& target);
+
+}  // namespace etcdd::utl::cluster

@@ -1,0 +1,98 @@
+#include "cmd/etcddutl/cluster/desired_state.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/init/certificates.h"
+#include "cmd/etcddutl/init/layout.h"
+#include "cmd/etcddutl/init/membership_log.h"
+#include "cmd/etcddutl/init/record.h"
+#include "cmd/etcddutl/init/scripts.h"
+#include "cmd/etcddutl/init/settings.h"
+#include "server/base/file_system.h"
+#include "server/base/status_macros.h"
+#include "server/config/url.h"
+
+namespace etcdd::utl::cluster {
+namespace {
+
+absl::StatusOr<DesiredMember> ReadFolder(const init::ClusterDirectory& directory,
+                                         const init::MemberSettings& settings) {
+  DesiredMember member;
+  member.name = settings.member.name;
+  member.host = settings.member.host.text;
+  member.peer_url = settings.config.initial_advertise_peer_urls[0].ToString();
+  member.client_url = settings.config.advertise_client_urls[0].ToString();
+  member.is_standby = settings.member.is_standby;
+  for (const char* file : {init::kMemberSettings, init::kCaCertificate, init::kServerCertificate,
+                           init::kServerKey, init::kPeerSecret}) {
+    ETCDD_ASSIGN_OR_RETURN(member.folder[file], directory.Read(base::JoinPath(member.name, file)));
+  }
+  for (const char* file : {init::kRevocationList, init::kBackupKey, init::kBackupCredentials}) {
+    const std::string path = base::JoinPath(member.name, file);
+    if (!directory.Has(path)) continue;
+    ETCDD_ASSIGN_OR_RETURN(member.folder[file], directory.Read(path));
+    if (path.ends_with(init::kRevocationList))
+      member.revoked = init::SerialsInList(member.folder[file]);
+  }
+  // The folder's own script may be that of an older release.
+  member.folder[init::kInstallScript] = init::InstallScript();
+  return member;
+}
+
+absl::Status ReadExpiries(const init::ClusterDirectory& directory, DesiredState& state) {
+  ETCDD_ASSIGN_OR_RETURN(const init::Record record, init::Record::Load(directory));
+  const auto read_ca = [&](const char* folder) {
+    return init::ReadCertificate(directory.PathOf(base::JoinPath(folder, init::kCaCertificate)));
+  };
+  const auto next = read_ca(init::kNextCaPath);
+  const auto ca = read_ca(init::kCaFolder);
+  if (ca.ok()) state.certificates.push_back({init::kCaFolder, ca->End()});
+  if (next.ok()) state.rotation = "issue";
+  for (const init::Holder& holder : directory.Holders()) {
+    const auto certificate = init::ReadCertificate(directory.PathOf(holder.certificate_file));
+    // It counts as expired. A damaged client's folder must not prevent a change of the members.
+    if (!certificate.ok()) {
+      state.certificates.push_back({holder.name, absl::UnixEpoch()});
+      continue;
+    }
+    const bool is_revoked = record.IsKeyRevoked(*certificate);
+    state.certificates.push_back({holder.name, certificate->End(), is_revoked});
+    if (next.ok() && !is_revoked && !certificate->IsSignedBy(*next)) state.rotation = "trust";
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& directory) {
+  ETCDD_RETURN_IF_ERROR(directory.CheckNoFolderIsMissing());
+  DesiredState state;
+  ETCDD_ASSIGN_OR_RETURN(state.changes, init::ReadMembershipLog(directory));
+  state.initial_cluster = init::InitialClusterOf(directory.members());
+  const server::Config& model = directory.members().front().config;
+  state.token = model.initial_cluster_token;
+  auto changes = init::LastChangeByUrl(state.changes);
+  for (const init::MemberSettings& settings : directory.members()) {
+    ETCDD_ASSIGN_OR_RETURN(DesiredMember member, ReadFolder(directory, settings));
+    if (!state.changes.empty()) member.folder[init::kMembershipLog] = state.changes;
+    const auto change = changes.extract(member.peer_url);
+    member.was_added = !change.empty() && change.mapped().is_addition;
+    state.members.push_back(std::move(member));
+  }
+  for (const auto& [peer_url, change] : changes) {
+    const auto url = server::ParseUrl(peer_url);
+    const auto host = init::ParseHost(url.ok() ? url->host : "");
+    if (change.is_addition || !host.ok()) continue;
+    DesiredMember& member = state.removed.emplace_back();
+    member.name = change.name;
+    member.host = host->text;
+    member.peer_url = peer_url;
+    member.client_url =
+        absl::StrCat("https://", host->InUrl(), ":", model.advertise_client_urls[0].port);
+  }
+  ETCDD_RETURN_IF_ERROR(ReadExpiries(directory, state));
+  return state;
+}
+
+}  // namespace etcdd::utl::cluster

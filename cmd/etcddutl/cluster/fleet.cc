@@ -1,0 +1,318 @@
+#include "cmd/etcddutl/cluster/fleet.h"
+
+#include <openssl/evp.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
+#include "cmd/etcddutl/confirm.h"
+#include "cmd/etcddutl/init/layout.h"
+#include "cmd/etcddutl/terminal.h"
+#include "proto/rpc.grpc.pb.h"
+#include "server/base/clock.h"
+#include "server/base/status_macros.h"
+#include "server/client/client.h"
+#include "server/net/tls/openssl.h"
+
+namespace etcdd::utl::cluster {
+namespace {
+
+using ClusterStub = etcdserverpb::Cluster::Stub;
+
+// As the administrator. A member that does not answer delays each reading by this time.
+absl::StatusOr<std::unique_ptr<client::Client>> NewClient(const Options& options,
+                                                          std::vector<std::string> endpoints) {
+  static const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
+  const std::string folder = absl::StrCat(options.dir, "/", init::kAdminFolder, "/");
+  client::ClientOptions client;
+  client.endpoints = std::move(endpoints);
+  client.dial_timeout = client.request_timeout = std::max(options.timeout / 40, absl::Seconds(3));
+  client.tls = {folder + init::kClientCertificate, folder + init::kClientKey,
+                folder + init::kCaCertificate};
+  return client::Client::Make(client, *clock);
+}
+
+// It prefers the others, since a member that removes itself may not reply.
+std::vector<std::string> ServingEndpoints(const Reading& reading, const Host& last) {
+  std::vector<std::string> urls;
+  for (size_t i = 0; i < reading.hosts.size(); ++i) {
+    if (!reading.facts.machines[i].serves || &reading.hosts[i] == &last) continue;
+    urls.push_back(reading.hosts[i].desired.client_url);
+  }
+  urls.push_back(last.desired.client_url);
+  return urls;
+}
+
+bool HasPeerUrl(const etcdserverpb::Member& member, const std::string& url) {
+  return std::ranges::find(member.peerurls(), url) != member.peerurls().end();
+}
+
+}  // namespace
+
+struct Fleet::Answer {
+  absl::Status status;  // of the linearizable read
+  etcdserverpb::MemberListResponse list;
+  etcdserverpb::StatusResponse own;
+
+  bool Lists(const std::string& url) const {
+    return std::ranges::any_of(list.members(),
+                               [&url](const auto& member) { return HasPeerUrl(member, url); });
+  }
+};
+
+const Host& Reading::HostAt(const std::string& peer_url) const {
+  return *std::ranges::find_if(hosts,
+                               [&](const Host& host) { return host.desired.peer_url == peer_url; });
+}
+
+Fleet::Fleet(Options options, bool locks, std::string package_hash)
+    : options_(std::move(options)), locks_(locks), package_hash_(std::move(package_hash)) {}
+
+absl::StatusOr<RemoteShell*> Fleet::Connect(const DesiredMember& member,
+                                            const DesiredState& desired) {
+  auto host = options_.ssh_hosts.find(member.host);
+  // A removed member's name may belong to another machine by now.
+  const bool owns_name = !member.IsRemoved() || std::ranges::count(desired.members, member.name,
+                                                                   &DesiredMember::name) == 0;
+  if (host == options_.ssh_hosts.end() && owns_name) host = options_.ssh_hosts.find(member.name);
+  std::string destination = host == options_.ssh_hosts.end() ? member.host : host->second;
+  if (!options_.ssh_user.empty() && destination.find('@') == std::string::npos) {
+    destination = absl::StrCat(options_.ssh_user, "@", destination);
+  }
+  std::unique_ptr<RemoteShell>& shell = shells_[destination];
+  if (shell != nullptr) return shell.get();
+  shell = std::make_unique<RemoteShell>(destination, short_timeout());
+  if (!locks_ || !absl::IsFailedPrecondition(shell->Lock(absl::ZeroDuration()))) return shell.get();
+  Say(absl::StrCat("Wait until another run has ended on ", member.name));
+  const absl::Status locked = shell->Lock(options_.timeout);
+  if (!absl::IsFailedPrecondition(locked)) return shell.get();
+  return absl::AbortedError(absl::StrCat(
+      "another `etcddutl cluster` holds ", member.name, ". Try again when it has ended. On that ",
+      "machine, `lslocks` shows the shell that has locked /etc/default. ",
+      LastLines(std::string(locked.message()))));
+}
+
+Fleet::Answer Fleet::Ask(const DesiredMember& member) const {
+  Answer answer;
+  const auto client = NewClient(options_, {member.client_url});
+  answer.status = client.status();
+  if (!answer.status.ok()) return answer;
+  answer.status = (*client)->Call(&etcdserverpb::Maintenance::Stub::Status,
+                                  etcdserverpb::StatusRequest(), &answer.own);
+  if (!answer.status.ok()) return answer;
+  etcdserverpb::MemberListRequest request;
+  request.set_linearizable(true);
+  answer.status = (*client)->Call(&ClusterStub::MemberList, request, &answer.list);
+  return answer;
+}
+
+// All runs take the locks in the same order. One login at a time also lets ssh ask its questions.
+absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Reading& reading,
+                         std::vector<Answer>& answers) {
+  const size_t first = reading.hosts.size();
+  for (const DesiredMember& member : members) {
+    ETCDD_ASSIGN_OR_RETURN(RemoteShell* const shell, Connect(member, reading.desired));
+    if (std::ranges::count(reading.hosts, shell, &Host::shell) != 0) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          member.name, " has the machine of another member. Check its address and --ssh-host"));
+    }
+    reading.hosts.push_back({member, shell, Probe()});
+  }
+  reading.facts.machines.resize(reading.hosts.size());
+  answers.resize(reading.hosts.size());
+  InParallel(members.size(), [&](size_t i) {
+    const DesiredMember& member = members[i];
+    Host& host = reading.hosts[first + i];
+    Machine& m = reading.facts.machines[first + i];
+    m.name = member.name;
+    m.peer_url = member.peer_url;
+    m.is_removed = member.IsRemoved();
+    m.is_standby = member.is_standby;
+    m.was_added = member.was_added;
+    const auto output = host.shell->Call({"probe", member.name}, short_timeout());
+    if (output.ok()) {
+      host.probe = Probe(*output);
+      host.probe.Describe(member, reading.desired.token, package_hash_, m);
+    } else {
+      m.fault = output.status().message().empty() ? "its shell has failed"
+                                                  : std::string(output.status().message());
+    }
+    if (m.IsReached() && (!m.is_installed || m.service < Service::kStarting)) {
+      answers[first + i].status = absl::UnavailableError("no member runs");
+    } else {
+      answers[first + i] = Ask(member);
+    }
+  });
+  return absl::OkStatus();
+}
+
+void Fleet::DescribeCluster(const std::vector<Answer>& answers, Reading& reading) {
+  Facts& facts = reading.facts;
+  // The highest index has the newest list. A failover shows in the revision.
+  const auto position = [](const Answer& each) {
+    return std::pair(each.own.header().revision(), each.own.raftindex());
+  };
+  const Answer* newest = nullptr;
+  for (size_t i = 0; i < answers.size(); ++i) {
+    const Answer& each = answers[i];
+    reading.revision = std::max(reading.revision, each.own.header().revision());
+    if (each.status.ok() && (newest == nullptr || position(each) > position(*newest))) {
+      newest = &each;
+    }
+    if (!each.status.ok() && (facts.cluster_fault.empty() || facts.machines[i].has_leader)) {
+      facts.cluster_fault = absl::StrCat(facts.machines[i].name, ": ", each.status.message());
+    }
+  }
+  if (newest == nullptr) return;
+  facts.has_quorum = true;
+  for (const etcdserverpb::Member& listed : newest->list.members()) {
+    const auto m = std::ranges::find_if(
+        facts.machines, [&](const Machine& each) { return HasPeerUrl(listed, each.peer_url); });
+    if (m == facts.machines.end()) {
+      facts.strangers.push_back(
+          ForTerminal(absl::StrCat(listed.name(), "=", absl::StrJoin(listed.peerurls(), ","))));
+      continue;
+    }
+    m->role = listed.islearner() ? Role::kLearner : Role::kVoter;
+    m->leads = listed.id() == newest->own.leader();
+    reading.hosts[static_cast<size_t>(m - facts.machines.begin())].member_id = listed.id();
+  }
+  for (size_t i = 0; i < answers.size(); ++i) {
+    if (!answers[i].status.ok()) continue;
+    Machine& m = facts.machines[i];
+    const etcdserverpb::ResponseHeader& header = answers[i].list.header();
+    const bool is_same_cluster = header.cluster_id() == newest->list.header().cluster_id();
+    m.serves = is_same_cluster && header.member_id() == reading.hosts[i].member_id;
+    const Machine& teller = facts.machines[static_cast<size_t>(newest - answers.data())];
+    if (!is_same_cluster || (!m.is_removed && m.role == Role::kNone)) {
+      m.objection = absl::StrCat("serves another cluster than ", teller.name,
+                                 ". See `etcddutl doctor`, and stop one of the two");
+    }
+  }
+}
+
+absl::StatusOr<init::ClusterDirectory> Fleet::OpenDirectory() const {
+  constexpr int kTriesMax = 20;
+  for (int tries = 1;; ++tries) {
+    auto directory = init::ClusterDirectory::Open(options_.dir);
+    if (!absl::IsUnavailable(directory.status()) || tries == kTriesMax) return directory;
+    Pause();
+  }
+}
+
+absl::StatusOr<Reading> Fleet::Read() {
+  Reading reading;
+  {
+    ETCDD_ASSIGN_OR_RETURN(const auto directory, OpenDirectory());
+    ETCDD_ASSIGN_OR_RETURN(reading.desired, ReadDesiredState(directory));
+  }
+  reading.facts.changes = reading.desired.changes;
+  for (const auto& named : options_.ssh_hosts) {
+    const auto is_named = [&named](const DesiredMember& member) {
+      return member.name == named.first || member.host == named.first;
+    };
+    if (std::ranges::any_of(reading.desired.members, is_named) ||
+        std::ranges::any_of(reading.desired.removed, is_named)) {
+      continue;
+    }
+    return absl::InvalidArgumentError(
+        absl::StrCat("--ssh-host: the directory has no member ", ForTerminal(named.first)));
+  }
+  std::vector<Answer> answers;
+  ETCDD_RETURN_IF_ERROR(Look(reading.desired.members, reading, answers));
+  const auto is_in_settings = [&reading](const std::string& url) {
+    return std::ranges::any_of(reading.hosts,
+                               [&](const Host& host) { return host.probe.Lists(url); });
+  };
+  // The members get their new list last. From then on, a removed machine is left alone.
+  const bool has_member = std::ranges::any_of(
+      reading.facts.machines, [](const Machine& m) { return m.is_installed && m.has_data; });
+  std::vector<DesiredMember> removed;
+  for (const DesiredMember& member : reading.desired.removed) {
+    const auto lists_it = [&](const Answer& each) { return each.Lists(member.peer_url); };
+    if (std::ranges::count(reading.desired.members, member.host, &DesiredMember::host) != 0)
+      continue;
+    if (!has_member || is_in_settings(member.peer_url) || std::ranges::any_of(answers, lists_it)) {
+      removed.push_back(member);
+    }
+  }
+  ETCDD_RETURN_IF_ERROR(Look(removed, reading, answers));
+  for (Machine& m : reading.facts.machines) m.is_in_settings = is_in_settings(m.peer_url);
+  DescribeCluster(answers, reading);
+  return reading;
+}
+
+absl::Status Fleet::AddLearner(const Reading& reading, const Host& host) const {
+  ETCDD_ASSIGN_OR_RETURN(const auto client, NewClient(options_, ServingEndpoints(reading, host)));
+  etcdserverpb::MemberAddRequest request;
+  request.set_islearner(true);
+  request.add_peerurls(host.desired.peer_url);
+  etcdserverpb::MemberAddResponse response;
+  return client->CallOnce(&ClusterStub::MemberAdd, request, &response);
+}
+
+absl::Status Fleet::RemoveMember(const Reading& reading, const Host& host) const {
+  ETCDD_ASSIGN_OR_RETURN(const auto client, NewClient(options_, ServingEndpoints(reading, host)));
+  etcdserverpb::MemberRemoveRequest request;
+  request.set_id(host.member_id);
+  etcdserverpb::MemberRemoveResponse response;
+  return client->CallOnce(&ClusterStub::MemberRemove, request, &response);
+}
+
+absl::Status Fleet::Failure(const Host& host, const std::string& cause) const {
+  const std::string last =
+      LastLines(host.shell->Call({"last_error"}, short_timeout()).value_or(""));
+  return absl::FailedPreconditionError(
+      absl::StrCat(host.desired.name, " (", host.desired.host, "): ", cause,
+                   last.empty() ? "" : "\nThe member's last error: ", last));
+}
+
+void Fleet::Pause() { absl::SleepFor(absl::Milliseconds(500)); }
+
+void InParallel(size_t count, absl::FunctionRef<void(size_t)> work) {
+  std::vector<std::jthread> threads;
+  for (size_t i = 0; i < count; ++i) threads.emplace_back([work, i] { work(i); });
+}
+
+absl::StatusOr<std::string> HashOfFile(const std::string& path) {
+  const std::unique_ptr<EVP_MD_CTX, net::OpensslFree<EVP_MD_CTX_free>> context(EVP_MD_CTX_new());
+  bool is_ok = context != nullptr && EVP_DigestInit_ex(context.get(), EVP_sha256(), nullptr) == 1;
+  ETCDD_RETURN_IF_ERROR(ReadInPieces(path, [&](std::string_view piece) {
+    is_ok = is_ok && EVP_DigestUpdate(context.get(), piece.data(), piece.size()) == 1;
+    return absl::OkStatus();
+  }));
+  unsigned char hash[EVP_MAX_MD_SIZE];
+  unsigned size = 0;
+  if (!is_ok || EVP_DigestFinal_ex(context.get(), hash, &size) != 1) {
+    return absl::InternalError("OpenSSL cannot hash " + path);
+  }
+  return absl::BytesToHexString({reinterpret_cast<const char*>(hash), size});
+}
+
+void Say(const std::string& text) {
+  std::printf("%s.\n", text.c_str());
+  std::fflush(stdout);
+}
+
+absl::Status ShowAndConfirm(const std::vector<std::string>& steps, const Options& options) {
+  const bool is_asked = !options.yes && !options.is_dry_run;
+  if (is_asked && isatty(STDIN_FILENO) != 0) {
+    return AskForYes(PlanText(steps) + "These steps have not begun", stderr)
+               ? absl::OkStatus()
+               : absl::CancelledError("these steps were not taken");
+  }
+  std::fputs(PlanText(steps).c_str(), stdout);
+  std::fflush(stdout);
+  if (!is_asked) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "nothing was changed: without a terminal to ask on, this command needs --yes or --dry-run");
+}
+
+}  // namespace etcdd::utl::cluster

@@ -1,0 +1,92 @@
+#pragma once
+
+// The connections of one run to a cluster's machines and members, and the readings through them.
+// A machine whose connection fails stays unreached for the rest of the run.
+//
+// Thread-compatible. All calls block.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "cmd/etcddutl/cluster/commands.h"
+#include "cmd/etcddutl/cluster/desired_state.h"
+#include "cmd/etcddutl/cluster/plan.h"
+#include "cmd/etcddutl/cluster/probe.h"
+#include "cmd/etcddutl/cluster/remote_shell.h"
+#include "cmd/etcddutl/init/directory.h"
+
+namespace etcdd::utl::cluster {
+
+// What a command needs of a machine beside the planner's facts.
+struct Host {
+  DesiredMember desired;
+  RemoteShell* shell = nullptr;  // never null; the Fleet owns it
+  Probe probe;
+  uint64_t member_id = 0;  // 0: the cluster does not list it
+};
+
+struct Reading {
+  DesiredState desired;
+  Facts facts;
+  std::vector<Host> hosts;  // in the order of facts.machines
+  int64_t revision = 0;     // the highest that a member has told
+
+  // Requires: there is one.
+  const Host& HostAt(const std::string& peer_url) const;
+};
+
+class Fleet {
+ public:
+  // With `locks`, it excludes other such runs from each machine that it reaches.
+  Fleet(Options options, bool locks, std::string package_hash = "");
+
+  absl::StatusOr<Reading> Read();
+  // Waits for its lock, which each reading of another run holds for a moment.
+  absl::StatusOr<init::ClusterDirectory> OpenDirectory() const;
+
+  // They ask the members that serve in `reading`.
+  absl::Status AddLearner(const Reading& reading, const Host& host) const;
+  absl::Status RemoveMember(const Reading& reading, const Host& host) const;
+
+  // For a login, and for a request that only looks.
+  absl::Duration short_timeout() const { return options_.timeout / 4; }
+  // Names the machine, the cause and the member's last error.
+  absl::Status Failure(const Host& host, const std::string& cause) const;
+  // Waits between two readings.
+  static void Pause();
+
+ private:
+  struct Answer;
+
+  absl::StatusOr<RemoteShell*> Connect(const DesiredMember& member, const DesiredState& desired);
+  Answer Ask(const DesiredMember& member) const;
+  absl::Status Look(const std::vector<DesiredMember>& members, Reading& reading,
+                    std::vector<Answer>& answers);
+  static void DescribeCluster(const std::vector<Answer>& answers, Reading& reading);
+
+  const Options options_;
+  const bool locks_;
+  const std::string package_hash_;
+  std::map<std::string, std::unique_ptr<RemoteShell>> shells_;  // by destination
+};
+
+// Calls `work` for each number below `count`, each on a thread of its own.
+void InParallel(size_t count, absl::FunctionRef<void(size_t)> work);
+
+// SHA-256, in hexadecimal.
+absl::StatusOr<std::string> HashOfFile(const std::string& path);
+
+// Prints a line of progress.
+void Say(const std::string& text);
+
+// Shows the plan, and asks unless --yes or --dry-run is given.
+absl::Status ShowAndConfirm(const std::vector<std::string>& steps, const Options& options);
+
+}  // namespace etcdd::utl::cluster

@@ -1,0 +1,341 @@
+#include "cmd/etcddutl/cluster/plan.h"
+
+#include <algorithm>
+#include <functional>
+#include <tuple>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+
+namespace etcdd::utl::cluster {
+namespace {
+
+using MaybeStep = std::optional<Step>;
+
+constexpr char kUseNewest[] =
+    ". Use the newest copy of the directory, or see docs/reference/cluster-command.md";
+
+int Quorum(int voters) { return voters / 2 + 1; }
+
+bool IsVoter(const Machine& m) { return m.role == Role::kVoter; }
+bool IsRunning(const Machine& m) { return m.service >= Service::kStarting; }
+bool HasOwnData(const Machine& m) { return m.is_installed && m.has_data; }
+// Another run may be restarting a voter whose lock this one does not hold.
+bool IsDependable(const Machine& m) { return IsVoter(m) && m.serves && m.IsReached(); }
+
+// A member that waits without data has no vote, so its restart costs nothing.
+bool NeedsStart(const Machine& m) {
+  return !m.is_installed || !IsRunning(m) ||
+         (m.service == Service::kStarting && !m.has_data && !m.restart_cause.empty());
+}
+
+template <typename... Parts>
+Step Do(Action action, const Machine& m, const Parts&... parts) {
+  return {action, m.peer_url, absl::StrCat(parts...)};
+}
+
+Step Unreached(const Machine& m) {
+  return Do(Action::kRefuse, m, "cannot reach ", m.name, ": ", m.fault);
+}
+
+class Planner {
+ public:
+  Planner(const Facts& facts, bool allows_downtime)
+      : facts_(facts), allows_downtime_(allows_downtime) {
+    for (const Machine& m : facts.machines) {
+      (m.is_removed ? removed_ : members_).push_back(&m);
+      voters_ += IsVoter(m) ? 1 : 0;
+      serving_ += IsVoter(m) && m.serves ? 1 : 0;
+    }
+    // Voters that serve come after those that do not, and the leader comes last.
+    for (Machines* each : {&members_, &removed_}) {
+      std::ranges::stable_sort(*each, {},
+                               [](const Machine* m) { return std::tuple(m->leads, m->serves); });
+    }
+  }
+
+  Step Next() const {
+    if (const auto objection = FindObjection(facts_)) return {Action::kRefuse, "", *objection};
+    if (const Machine* m = Find(members_, &Machine::awaits_restore)) {
+      return Do(Action::kRefuse, *m, "a restore has not ended on ", m->name,
+                ". Repeat that `etcddutl cluster restore`");
+    }
+    if (const MaybeStep step = UpdateFiles()) return *step;
+    if (!facts_.has_quorum) return WithoutQuorum();
+    for (const auto stage :
+         {&Planner::Add, &Planner::Settle, &Planner::Remove, &Planner::Restart}) {
+      if (const MaybeStep step = (this->*stage)()) return *step;
+    }
+    const Machine* const unreached = FindUnreached();
+    return unreached != nullptr ? Unreached(*unreached) : Step();
+  }
+
+ private:
+  using Machines = std::vector<const Machine*>;
+
+  template <typename Predicate>
+  static const Machine* Find(const Machines& machines, Predicate holds) {
+    const auto found =
+        std::ranges::find_if(machines, [&](const Machine* m) { return std::invoke(holds, *m); });
+    return found == machines.end() ? nullptr : *found;
+  }
+
+  const Machine* FindUnreached() const {
+    return Find(members_, [](const Machine& m) { return !m.IsReached(); });
+  }
+
+  // These steps stop nobody. They come first, so that nothing delays a revocation, and so that the
+  // machines have recorded a membership change before it is made.
+  MaybeStep UpdateFiles() const {
+    for (const Machine& m : facts_.machines) {
+      if (!m.has_more_revocations) continue;
+      return Do(Action::kTakeRevocations, m, "Add the revocations of ", m.name,
+                " to the directory, which lacks some");
+    }
+    for (const Machine* m : removed_) {
+      if (!IsVoter(*m) || !m->is_installed || m->changes == facts_.changes) continue;
+      return Do(Action::kCopyFiles, *m, "Update membership.log on ", m->name);
+    }
+    for (const Machine* m : members_) {
+      if (!m->stale_files.empty()) {
+        return Do(Action::kCopyFiles, *m, "Update ", m->stale_files, " on ", m->name);
+      }
+      if (m->is_installed && m->has_copied_secrets) {
+        return Do(Action::kDeleteCopy, *m, "Delete the copied secrets in the home directory on ",
+                  m->name);
+      }
+    }
+    return std::nullopt;
+  }
+
+  // Any two quorums share a machine. So a run that holds one excludes all other runs, and has seen
+  // every membership change.
+  Step IfQuorumIsHeld(Step step) const {
+    const auto held = std::ranges::count_if(facts_.machines, [this](const Machine& m) {
+      return IsVoter(m) && m.IsReached() && m.is_installed && m.changes == facts_.changes;
+    });
+    if (held >= Quorum(voters_)) return step;
+    for (const Machine& m : facts_.machines) {
+      if (IsVoter(m) && !m.IsReached()) return Unreached(m);
+    }
+    return {Action::kRefuse, "", "most voters lack the files of install.sh. Install them with it"};
+  }
+
+  static Step Start(const Machine& m) {
+    if (m.lacks_program) {
+      return Do(Action::kRefuse, m, m.name, " does not have etcdd. Give --package");
+    }
+    return Do(Action::kStart, m, m.is_installed ? "Start " : "Install and start ", m.name);
+  }
+
+  static Step Retire(const Machine& m) {
+    return Do(Action::kRetire, m, "Stop the removed ", m.name,
+              ", and delete its secrets. Its data stays");
+  }
+
+  Step WithoutQuorum() const {
+    // The members that are stopped may be those that a failover has left behind.
+    if (Find(members_, &Machine::has_leader) != nullptr) {
+      return {Action::kWait, "",
+              absl::StrCat("Wait until the cluster answers this workstation (",
+                           facts_.cluster_fault, ")")};
+    }
+    const Machine* const unreached = FindUnreached();
+    for (const Machine* m : removed_) {
+      if (m->is_installed && !m->has_data && unreached == nullptr) return Retire(*m);
+    }
+    for (const Machine* m : members_) {
+      // The machine that is missing may know of a newer directory.
+      if (m->IsReached() && NeedsStart(*m) && (m->is_installed || unreached == nullptr)) {
+        return Start(*m);
+      }
+    }
+    if (unreached != nullptr && Find(members_, IsRunning) == nullptr) return Unreached(*unreached);
+    return {Action::kWait, "", "Wait for a quorum"};
+  }
+
+  MaybeStep Add() const {
+    for (const Machine* m : members_) {
+      if (!m->IsReached() || !NeedsStart(*m)) continue;
+      if (m->role == Role::kNone && HasOwnData(*m)) continue;
+      if (m->is_installed) return Start(*m);
+      if (m->role != Role::kNone || m->was_added || m->is_in_settings) {
+        return IfQuorumIsHeld(Start(*m));
+      }
+      return Do(Action::kRefuse, *m, "the cluster does not know ", m->name,
+                ", and the directory has no record of adding it", kUseNewest);
+    }
+    const Machine* const joining =
+        Find(members_, [](const Machine& m) { return m.role == Role::kNone && IsRunning(m); });
+    if (joining == nullptr) return std::nullopt;
+    // The cluster takes one learner at a time, and only if its voters would be a quorum of one
+    // more.
+    const bool has_enough_voters = voters_ == 1 || serving_ >= Quorum(voters_ + 1);
+    const auto is_learning = [](const Machine& m) {
+      return m.role == Role::kLearner && m.service != Service::kReady;
+    };
+    for (const Machine* m : removed_) {
+      if (is_learning(*m) || (IsVoter(*m) && !m->serves && !has_enough_voters)) return Removal(*m);
+    }
+    const auto is_unsettled = [](const Machine& m) {
+      return m.role == Role::kLearner && !m.IsSettled();
+    };
+    if (!joining->was_added || !has_enough_voters || Find(members_, is_unsettled) != nullptr) {
+      return std::nullopt;
+    }
+    // It would join by itself, unless its address is that of a removed member.
+    return IfQuorumIsHeld(Do(Action::kAdmit, *joining, "Add ", joining->name, " to the cluster"));
+  }
+
+  MaybeStep Settle() const {
+    for (const Machine* m : members_) {
+      // Its new settings may be the cure.
+      if (m->role != Role::kNone && !m->IsSettled() && !m->leads && !m->restart_cause.empty() &&
+          KeepsQuorumWithout(*m, voters_)) {
+        return Restarting(*m);
+      }
+    }
+    for (const Machine* m : members_) {
+      if (m->IsSettled() || (!m->IsReached() && m->role != Role::kNone)) continue;
+      if (!m->IsReached()) return Unreached(*m);
+      if (IsRunning(*m)) return Do(Action::kWait, *m, "Wait until ", m->name, " serves");
+      return Do(Action::kRefuse, *m, m->name, " has data, but the cluster does not list it, as ",
+                "after a failover. Replace it as docs/membership.md shows");
+    }
+    return std::nullopt;
+  }
+
+  bool KeepsQuorumWithout(const Machine& m, int voters) const {
+    const auto others = std::ranges::count_if(facts_.machines, [&m](const Machine& other) {
+      return &other != &m && IsDependable(other);
+    });
+    return !IsVoter(m) || others >= Quorum(voters);
+  }
+
+  Step Removal(const Machine& m) const {
+    if (KeepsQuorumWithout(m, voters_ - 1)) {
+      return IfQuorumIsHeld(Do(Action::kRemove, m, "Remove ", m.name, " from the cluster"));
+    }
+    const Machine* const unreached = FindUnreached();
+    if (unreached != nullptr) return Unreached(*unreached);
+    for (const Machine& late : facts_.machines) {
+      if (!IsVoter(late) || !IsRunning(late) || late.serves) continue;
+      return Do(Action::kWait, late, "Wait until ", late.name, " serves");
+    }
+    return Do(Action::kRefuse, m, "the quorum needs ", m.name, ". Start the other voters");
+  }
+
+  MaybeStep Remove() const {
+    const Machine* const learner =
+        Find(members_, [](const Machine& m) { return !m.is_standby && !IsVoter(m); });
+    for (const Machine* m : removed_) {
+      if (m->role == Role::kNone && m->is_installed) return IfQuorumIsHeld(Retire(*m));
+    }
+    const Machine* const next =
+        Find(removed_, [](const Machine& m) { return m.role != Role::kNone; });
+    if (next == nullptr) return std::nullopt;
+    return learner != nullptr ? Unreached(*learner) : Removal(*next);
+  }
+
+  Step Restarting(const Machine& m) const {
+    Step step = Do(Action::kRestart, m, "Restart ", m.name, " for ", m.restart_cause);
+    step.loses_quorum = !KeepsQuorumWithout(m, voters_);
+    if (!step.loses_quorum) return IfQuorumIsHeld(step);
+    step.text += ". The cluster is unavailable meanwhile";
+    if (allows_downtime_) return IfQuorumIsHeld(step);
+    const Machine* const down =
+        Find(members_, [](const Machine& other) { return IsVoter(other) && !other.IsReached(); });
+    return Do(Action::kRefuse, m, m.name, " must restart for ", m.restart_cause,
+              ", but the quorum needs it",
+              down == nullptr ? "" : " while ssh " + Unreached(*down).text,
+              ". To stop the cluster for that time, add --allow-downtime");
+  }
+
+  MaybeStep Restart() const {
+    const Machine* const next =
+        Find(members_, [](const Machine& m) { return !m.restart_cause.empty(); });
+    return next == nullptr ? MaybeStep() : Restarting(*next);
+  }
+
+  const Facts& facts_;
+  const bool allows_downtime_;
+  Machines members_;
+  Machines removed_;
+  int voters_ = 0;
+  int serving_ = 0;
+};
+
+void AssumeSettled(Machine& m) {
+  if (m.role != Role::kVoter) m.role = m.is_standby ? Role::kLearner : Role::kVoter;
+  m.service = Service::kReady;
+  m.serves = IsVoter(m);
+  m.has_data = true;
+}
+
+void AssumeSuccess(Action action, Machine& m, Facts& facts) {
+  using enum Action;
+  if (action == kCopyFiles || action == kStart || action == kRestart) {
+    m.is_installed = true;
+    m.stale_files.clear();
+    m.changes = facts.changes;
+  }
+  if (action == kStart || action == kRestart) {
+    m.restart_cause.clear();
+    m.service = Service::kStarting;
+    if (facts.has_quorum && (m.role != Role::kNone || !m.was_added)) AssumeSettled(m);
+  }
+  if (action == kWait || action == kAdmit) AssumeSettled(m);
+  if (action == kDeleteCopy) m.has_copied_secrets = false;
+  if (action == kRetire) m.is_installed = false;
+  if (action == kRemove) m.role = Role::kNone;
+  if (action != kTakeRevocations) return;
+  for (Machine& each : facts.machines) {
+    each.has_more_revocations = false;
+    if (each.is_installed && each.stale_files.empty()) each.stale_files = "clients.crl";
+  }
+}
+
+}  // namespace
+
+bool Machine::IsSettled() const {
+  if (role == Role::kVoter) return serves;
+  return role == Role::kLearner && is_standby && service == Service::kReady;
+}
+
+std::optional<std::string> FindObjection(const Facts& facts) {
+  bool keeps_data = false;
+  bool gives_up_data = false;
+  for (const Machine& m : facts.machines) {
+    if (!m.objection.empty()) return absl::StrCat("the machine of ", m.name, " ", m.objection);
+    if (!facts.changes.starts_with(m.changes)) {
+      return absl::StrCat(m.name, " knows of a membership change that this directory lacks",
+                          kUseNewest);
+    }
+    (m.is_removed ? gives_up_data : keeps_data) |= m.role != Role::kNone || HasOwnData(m);
+  }
+  if (!facts.strangers.empty()) {
+    return absl::StrCat("the directory does not know the cluster's member ",
+                        absl::StrJoin(facts.strangers, ", "), kUseNewest);
+  }
+  if (keeps_data || !gives_up_data) return std::nullopt;
+  return "only removed members have the data, so the new ones would create an empty cluster. Keep "
+         "one member in the directory until the new ones have joined";
+}
+
+Step NextStep(const Facts& facts, bool allows_downtime) {
+  return Planner(facts, allows_downtime).Next();
+}
+
+std::vector<Step> Plan(Facts facts, bool allows_downtime) {
+  std::vector<Step> steps;
+  while (true) {
+    const Step step = NextStep(facts, allows_downtime);
+    if (step.action == Action::kDone) return steps;
+    steps.push_back(step);
+    if (step.action == Action::kRefuse || step.peer_url.empty()) return steps;
+    AssumeSuccess(step.action,
+                  *std::ranges::find(facts.machines, step.peer_url, &Machine::peer_url), facts);
+  }
+}
+
+}  // namespace etcdd::utl::cluster

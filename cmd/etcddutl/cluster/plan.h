@@ -1,0 +1,94 @@
+#pragma once
+
+// Decides what `cluster apply` does next, from the directory, the machines and the live cluster.
+// docs/reference/cluster-command.md has the rules.
+//
+// Thread-safe: no state.
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace etcdd::utl::cluster {
+
+enum class Service { kStopped, kFailing, kStarting, kReady };
+enum class Role { kNone, kLearner, kVoter };
+
+// A member of the directory, or one that it has removed.
+struct Machine {
+  std::string name;
+  std::string peer_url;  // unlike the name, it is unique
+
+  // What the directory says.
+  bool is_removed = false;
+  bool is_standby = false;
+  bool was_added = false;  // by `init add`
+
+  // What ssh shows. The run holds the lock of each machine that it reaches.
+  std::string fault;          // why it is not reached; the rest of this group is then unknown
+  std::string objection;      // why it must not be changed, such as being of another cluster
+  std::string changes;        // its copy of Facts::changes
+  std::string stale_files;    // those that differ, and that need no restart
+  std::string restart_cause;  // empty: it needs none
+  Service service = Service::kStopped;
+  bool is_installed = false;  // it has this member's settings
+  bool lacks_program = false;
+  bool has_data = false;
+  bool has_copied_secrets = false;  // in a home directory
+  bool has_more_revocations = false;
+  bool has_leader = false;
+  bool awaits_restore = false;
+  bool is_in_settings = false;  // an installed member lists it
+
+  // What the cluster says, if it has a quorum.
+  Role role = Role::kNone;
+  bool serves = false;  // it has answered a linearizable read
+  bool leads = false;
+
+  bool IsReached() const { return fault.empty(); }
+  // Whether it has the role that the directory gives it, and works in it.
+  bool IsSettled() const;
+};
+
+struct Facts {
+  std::vector<Machine> machines;
+  std::string changes;  // the directory's additions and removals, one a line; only grows
+  bool has_quorum = false;
+  std::string cluster_fault;           // why no member has answered
+  std::vector<std::string> strangers;  // members of the cluster that are not in `machines`
+};
+
+enum class Action {
+  kDone,
+  kRefuse,
+  kWait,
+  // The rest change something.
+  kTakeRevocations,
+  kCopyFiles,
+  kDeleteCopy,
+  kStart,
+  kAdmit,
+  kRemove,
+  kRetire,
+  kRestart,
+};
+
+struct Step {
+  Action action = Action::kDone;
+  std::string peer_url;  // of its machine, if it has one
+  std::string text;      // a sentence without its full stop
+  bool loses_quorum = false;
+
+  bool IsChange() const { return action > Action::kWait; }
+};
+
+// Why nothing may be changed: the directory is not the newest of this cluster.
+std::optional<std::string> FindObjection(const Facts& facts);
+
+// Read the facts again after each step.
+Step NextStep(const Facts& facts, bool allows_downtime);
+
+// The steps if each one succeeds. They end early with a refusal, or with the wait for a quorum.
+std::vector<Step> Plan(Facts facts, bool allows_downtime);
+
+}  // namespace etcdd::utl::cluster

@@ -1,0 +1,73 @@
+#pragma once
+
+// A shell of root on another machine, through the system's ssh, that runs the functions of
+// remote.sh. All requests and files go through its input, so none is an argument of ssh or sudo.
+//
+// After Unavailable or DeadlineExceeded, every later call fails in the same way.
+//
+// Thread-compatible. All calls block.
+
+#include <sys/types.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "server/base/clock.h"
+#include "server/base/disk/descriptor.h"
+
+namespace etcdd::utl::cluster {
+
+class RemoteShell {
+ public:
+  // `destination` is [USER@]HOST. A login, and each piece of a file, may take `timeout`. If the
+  // login fails, so does the first call.
+  RemoteShell(std::string destination, absl::Duration timeout);
+  // The machine completes a call that is under way, and then releases its lock.
+  ~RemoteShell();
+  RemoteShell(const RemoteShell&) = delete;
+  RemoteShell& operator=(const RemoteShell&) = delete;
+
+  // Returns what the function has printed. If it fails, that is the message of FailedPrecondition.
+  absl::StatusOr<std::string> Call(std::vector<std::string> words, absl::Duration timeout);
+  // Keeps other runs off the machine. FailedPrecondition: one has held it for all of `wait`.
+  absl::Status Lock(absl::Duration wait);
+  // These two require the lock. The machine deletes the files when the shell ends.
+  absl::Status PutIntoFolder(const std::string& name, std::string_view content);
+  absl::Status Upload(const std::string& name, const std::string& path);
+
+  const absl::Status& status() const { return status_; }
+
+ private:
+  absl::Status LogIn();
+  absl::StatusOr<std::string> Request(const std::vector<std::string>& words,
+                                      absl::Duration timeout);
+  // Sends `bytes`, and then reads until `is_done`.
+  absl::Status Exchange(std::string_view bytes, absl::Duration timeout,
+                        absl::FunctionRef<bool()> is_done);
+  absl::StatusOr<std::string> AwaitReply(std::string_view bytes, absl::Duration timeout);
+
+  const std::string destination_;
+  const absl::Duration timeout_;
+  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+  std::optional<base::Descriptor> socket_;  // the input and both outputs of ssh
+  pid_t ssh_ = 0;                           // 0: it does not run
+  std::string mark_;
+  std::string received_;
+  absl::Status status_;
+};
+
+// A program's output from its "Error: " on, or else its last few lines, as one line for a message.
+std::string LastLines(std::string_view output);
+
+// Gives `take` the file's content in pieces.
+absl::Status ReadInPieces(const std::string& path,
+                          absl::FunctionRef<absl::Status(std::string_view)> take);
+
+}  // namespace etcdd::utl::cluster

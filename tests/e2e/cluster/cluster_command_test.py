@@ -1,0 +1,239 @@
+#!/usr/bin/env python3
+"""`etcddutl cluster` on real members: what it refuses, and how it goes on after a failure."""
+
+import json
+import os
+import re
+import signal
+import unittest
+
+from manual import machine, page, reader
+
+APPLY = "etcddutl cluster apply --yes"
+NEW_SETTING = "sed -i '$a ETCD_QUOTA_BACKEND_BYTES=4294967296' cluster/*/etcdd.env"
+FILES = "sha256sum /etc/default/etcdd /etc/etcdd/* /etc/etcdd/.*.env"
+
+
+class ClusterCommandTest(reader.PageTest):
+    page = "docs/tls-cluster.md"
+
+    def create(self, count=3, options=""):
+        self.desk = self.machine("desk")
+        self.members = [self.machine(f"m{number + 1}") for number in range(count)]
+        names = " ".join(f"{m.name}={m.ip}" for m in self.members)
+        self.desk.do(f"etcddutl init {names} {options}")
+        self.desk.do(f"touch etcdd.deb && {APPLY} --package etcdd.deb && . cluster/admin/*.env")
+        self.desk.do("etcdctl put greeting hello")
+        return self.desk, *self.members
+
+    def processes(self):
+        return [m.servers() for m in self.members]
+
+    def fails(self, command, *causes):
+        code, output = self.desk.run(command)
+        self.assertNotEqual(code, 0, output)
+        for cause in causes:
+            self.assertIn(cause, output)
+        return output
+
+    def status(self):
+        return json.loads(self.desk.run("etcddutl cluster status -w json 2>/dev/null")[1])
+
+    def wrap_ssh(self, line):
+        """Makes ssh run that line of shell first."""
+        self.desk.write("bin/ssh", f'#!/bin/sh\n{line}\nexec /usr/local/bin/ssh "$@"\n', 0o755)
+        self.desk.do("PATH=$PWD/bin:$PATH")
+
+    def test_settings(self):
+        desk, m1, *_ = self.create()
+        before = self.processes()
+        desk.do("sed -i '$a # only a comment' cluster/*/etcdd.env")
+        self.assertIn("Nothing was changed", desk.do(APPLY + " --package etcdd.deb"))
+        desk.do(NEW_SETTING)
+        self.fails("etcddutl cluster status", "must restart for its new settings")
+        self.fails("etcddutl cluster apply </dev/null", "needs --yes")
+        self.assertIn("Restart m1", desk.do("etcddutl cluster apply --dry-run"))
+
+        m1.do("systemctl stop etcdd")
+        self.wrap_ssh('[ "$1" != root@10.0.0.1 ] || exec sleep 600')
+        desk.do("etcddutl init renew")
+        self.fails(APPLY, "Update server.crt on m3", "the quorum needs it",
+                   "root@10.0.0.1 has not answered within 30s")
+        self.assertEqual(self.processes()[1:], before[1:])
+
+        self.wrap_ssh("")
+        leader, = (each["name"] for each in self.status()["members"] if each["role"] == "leader")
+        # Of two runs, the second waits and then has nothing to do.
+        logs = [desk.start(APPLY), desk.start(APPLY)]
+        desk.do("wait")
+        outputs = sorted((log.read_text() for log in logs), key=len)
+        self.assertRegex(outputs[0], "Nothing was changed.\n\nended with 0")
+        steps = re.findall(r"^(Start|Restart) (m\d)", outputs[1], re.MULTILINE)
+        self.assertEqual((steps[0], steps[2:]), (("Start", "m1"), [("Restart", leader)]))
+        desk.do("etcddutl cluster status")
+
+        files, before = [m.do(FILES) for m in self.members], self.processes()
+        desk.do("sed -i '$a ETCD_KEY_FILE=/etc/etcdd/absent' cluster/*/etcdd.env")
+        output = self.fails(APPLY, "exited at its start. It runs with its earlier files again")
+        self.assertRegex(output, r"Error: m\d \(10.0.0.\d\): .*last error: .*absent")
+        self.assertEqual([m.do(FILES) for m in self.members], files)
+        self.assertEqual(sum(old != new for old, new in zip(before, self.processes())), 1)
+
+    def test_older_copies_and_a_dead_member(self):
+        desk, m1, m2, m3 = self.create()
+        desk.do("etcddutl init client app && cp -r cluster old && etcddutl init revoke app")
+        desk.do(APPLY)
+        desk.do("etcddutl init renew --dir old && cp -r old/app given")
+        self.assertIn("Add the revocations", desk.do(APPLY + " --dir old"))
+        ask = ("curl -sf --cacert given/ca.crt --cert {0}/client.crt --key {0}/client.key "
+               "https://10.0.0.1:2379/version")
+        desk.do(ask.format("old/admin"))
+        desk.insist("! " + ask.format("given"))
+
+        self._machines.remove(m3)
+        m3.switch_off()
+        m4 = self.machine("m4")
+        self.members = [m1, m2, m4]
+        desk.do("etcddutl init remove m3 && etcddutl init add m4=10.0.0.4")
+        self.assertIn("removed m3 did not answer", desk.do(APPLY + " --package etcdd.deb"))
+        self.assertEqual([(each["name"], each["differences"]) for each in self.status()["members"]],
+                         [("m1", []), ("m2", []), ("m4", [])])
+
+        before = [m.do(FILES) for m in self.members], self.processes()
+        self.fails(APPLY + " --dir old", "a membership change that this directory lacks")
+        self.fails("scp -r old/m1 m1: && ssh m1 sh m1/install.sh", "that this folder lacks")
+        desk.do("etcddutl init m1=10.0.0.1 --dir other")
+        self.fails(APPLY + " --dir other", "has a member of another cluster")
+        desk.do("cp -r cluster skipped && openssl rand -hex 32 | tee skipped/*/peer.secret")
+        self.fails(APPLY + " --dir skipped", "no peer secret in common")
+        self.assertEqual(([m.do(FILES) for m in self.members], self.processes()), before)
+
+        m2.do("systemctl stop etcdd")
+        m4.do("systemctl stop etcdd")
+        self.wrap_ssh('[ "$1" = root@10.0.0.1 ] || exit 255')
+        desk.do(NEW_SETTING)
+        self.fails(APPLY + " --allow-downtime", "no quorum", "docs/membership.md")
+        self.assertEqual(m1.servers(), before[1][0])
+        self.assertFalse(m1.path("m1/peer.secret").exists())
+
+    def test_a_cluster_of_one_grows_and_shrinks(self):
+        desk, m1 = self.create(1)
+        m2, m3 = self.machine("m2"), self.machine("m3")
+        desk.do("etcddutl init client app --days 20")
+        self.fails("etcddutl cluster status", "the certificate of app expires soon")
+        desk.do(f"etcddutl init revoke app && etcddutl init rotate trust && {APPLY}")
+        status = self.status()
+        self.assertEqual((status["rotation"], status["problems"]), ("trust", []))
+        self.assertEqual(status["certificates"][-1]["state"], "revoked")
+        desk.do("etcddutl init add m2=10.0.0.2 && cp -r cluster all && "
+                "etcddutl init remove m1 --dir all && etcddutl init add m3=10.0.0.3")
+        self.fails(APPLY + " --dir all --package etcdd.deb", "would create an empty cluster")
+        self.fails(APPLY, "Give --package")
+        desk.do(APPLY + " --package etcdd.deb")
+
+        desk.do("scp -r cluster/m1 m1: && etcddutl init remove m1")
+        self.fails(APPLY, "add --allow-downtime")
+        self.assertEqual(m1.do("find . /etc /var/lib -name '*.secret' -o -name '*.key'"), "")
+        m1.do("ls /var/lib/etcdd/*/wal/*.wal")
+        desk.do(APPLY + " --allow-downtime")
+        for m in m2, m3:
+            self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
+
+    def test_a_tarball_whose_server_does_not_start(self):
+        desk, m1 = self.create(1)
+        for name, program in self.programs().items():
+            m1.install_copy(name, os.path.abspath(program))
+        m1.do("systemctl restart etcdd")
+        desk.do("mkdir -p etcdd/systemd && cp /usr/local/bin/etcddutl etcdd && cp "
+                f"{page.ROOT}/cmd/etcdd/etcdd.service etcdd/systemd && touch etcdd/systemd/a.conf")
+        pack = "tar -I 'gzip -1' -cf etcdd.tar.gz etcdd"
+        upgrade = APPLY + " --allow-downtime --package etcdd.tar.gz"
+        desk.do(f"cp /bin/false etcdd/etcdd && {pack}")
+        self.fails(upgrade, "It runs with its earlier files again")
+        desk.do("etcddutl cluster status")
+        before = self.processes()
+        desk.do(f"cp /usr/local/bin/etcdd etcdd && echo >>etcdd/etcdd && {pack} && {upgrade}")
+        self.assertNotEqual(self.processes(), before)
+        self.assertIn("Nothing was changed", desk.do(upgrade))
+        self.assertEqual(m1.do("ls -A /var/lib /usr/local/bin | grep etcdd"),
+                         "etcdd\netcddutl\netcdd\n")
+
+    def kill_restore_when(self, command, has_come):
+        log = self.desk.start(f"sh -c 'echo $$ >pid; exec {command}'")
+        machine.until("the moment", lambda: has_come(log.read_text()))
+        os.kill(int(self.desk.path("pid").read_text()), signal.SIGKILL)
+        self.desk.do("wait")
+        self.assertNotIn("The cluster serves", log.read_text())
+        return log.read_text()
+
+    def test_a_restore_that_is_killed(self):
+        self.mount_share()
+        os.makedirs("/mnt/etcd")
+        os.chown("/mnt/etcd", 379, 379)
+        desk, m1, m2, _ = self.create(options="--backup-url file:///mnt/etcd")
+        m1.insist("etcddutl backup list --env-file /etc/default/etcdd | grep 'to revision 2'")
+        restore = "etcddutl cluster restore --yes"
+        self.assertIn("nothing was changed", desk.do(restore + " --dry-run"))
+        # m2 takes long to stop. Meanwhile nobody may be restored.
+        m2.do("mv /usr/local/bin/systemctl /run/systemctl")
+        m2.write("/usr/local/bin/systemctl",
+                 '#!/bin/sh\n[ ! -e /run/hold-$1 ] || { touch /run/held; sleep 3; exit 1; }\n'
+                 'exec /run/systemctl "$@"\n', 0o755)
+        outputs = []
+        for verb in "disable", "enable":
+            m2.do(f"rm -f /run/hold-* /run/held && touch /run/hold-{verb}")
+            outputs.append(self.kill_restore_when(restore, lambda _: m2.path("/run/held").exists()))
+            if verb == "disable":
+                self.fails(APPLY, "a restore has not ended")
+                outputs.append(self.kill_restore_when(restore, lambda log: "\nStop the" in log))
+        # The other two serve the restored state, and their archive has a newer timeline.
+        desk.insist("ETCDCTL_ENDPOINTS=10.0.0.1:2379 etcdctl put later kept")
+        m2.do("rm /run/hold-*")
+        outputs.append(desk.do(restore))
+        self.assertEqual(len({re.search(r"revision 2 of \S+ bumped to \d+", each)[0]
+                              for each in outputs}), 1)
+        for m in self.members:
+            self.assert_value(desk, "later", "kept", f"https://{m.ip}:2379")
+        desk.do("etcddutl cluster status")
+
+    def test_a_snapshot_twice(self):
+        desk, _ = self.create(1)
+        desk.do("etcdctl snapshot save \"it's.db\"")
+        revisions = []
+        for _ in range(2):
+            revisions.append(json.loads(desk.do("etcdctl put greeting later -w json")))
+            desk.do("etcddutl cluster restore it*.db")
+            self.assert_value(desk, "greeting", "hello")
+        revisions.append(json.loads(desk.do("etcdctl put greeting later -w json")))
+        first, second, third = (each["header"]["revision"] for each in revisions)
+        self.assertLess(first + 10**9, second)
+        self.assertLess(second + 10**9, third)
+
+    def test_real_ssh_and_sudo(self):
+        desk, m1 = self.machine("desk"), self.machine("m1")
+        self.desk = desk
+        desk.do("ssh-keygen -q -t ed25519 -N '' -f key && touch etcdd.deb")
+        m1.write("/etc/ssh/keys", desk.path("key.pub").read_text())
+        m1.write("/etc/sudoers", "Defaults !fqdn\nroot ALL=(ALL) ALL\n", 0o440)
+        m1.write("/etc/pam.d/other", "".join(f"{kind} required pam_permit.so\n"
+                                             for kind in ("auth", "account", "session")))
+        m1.do("echo 'sshd:x:99:99::/:/bin/false\nalice:x:1000:99::/:/bin/sh' >>/etc/passwd && "
+              "mkdir /run/sshd && ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/key && "
+              "/usr/sbin/sshd -f /dev/null -h /etc/ssh/key -o AuthorizedKeysFile=/etc/ssh/keys "
+              "-o StrictModes=no -o SetEnv=PATH=/usr/local/bin:/usr/sbin:/usr/bin -E /run/sshd.txt")
+        desk.write("config", "Host db\nHostName 10.0.0.1\nIdentityFile key\nBatchMode yes\n"
+                             "StrictHostKeyChecking accept-new\nUserKnownHostsFile known\n")
+        self.wrap_ssh('exec /usr/bin/ssh -F config "$@"')
+        desk.do("etcddutl init m1=10.0.0.1 --dir 'a $(b)' --set \"NOTE=it's \\`x\\`\"")
+        flags = " --dir a\\ * --ssh-user alice --ssh-host m1=db"
+        self.fails(APPLY + flags + " --package etcdd.deb", "cannot reach m1", "sudo:")
+        m1.do("echo 'alice ALL=(ALL) NOPASSWD: ALL' >>/etc/sudoers")
+        desk.do(APPLY + flags + " --package etcdd.deb")
+        desk.do("etcddutl cluster status" + flags)
+        self.fails(APPLY + flags + " --ssh-host m1=-oProxyCommand", "takes NAME=HOST")
+
+
+if __name__ == "__main__":
+    ClusterCommandTest.programs()
+    machine.enter_namespaces()
+    unittest.main()

@@ -292,7 +292,7 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
                            free = parts_.database_free_bytes](const mvcc::Backend& backend) {
     if (measure == nullptr) return true;
     measure();
-    return FlushFits(free(), backend.Memtables().all_bytes);
+    return FlushMayFit(free(), backend.Memtables().all_bytes);
   };
   own_.snapshots = std::make_unique<SnapshotPolicy>(
       SnapshotPolicy::Parts{parts_.strand, parts_.background, parts_.save_snapshot,

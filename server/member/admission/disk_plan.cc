@@ -98,6 +98,11 @@ bool FlushFits(uint64_t database_free_bytes, uint64_t memtables_bytes) {
   return Beyond(database_free_bytes, memtables_bytes) >= base::kDiskBytesToStart;
 }
 
+bool FlushMayFit(uint64_t database_free_bytes, uint64_t memtables_bytes) {
+  return FlushFits(database_free_bytes, memtables_bytes) ||
+         base::DivideDisk(database_free_bytes).put_bytes >= kCapacityBytesMin;
+}
+
 uint64_t PreallocatedPutBytes(const SpaceFacts& space) {
   const uint64_t wal = Beyond(space.wal_left_bytes, space.wal_segment_bytes / kKeptPartOfWalFile);
   const uint64_t memtable =
@@ -151,7 +156,14 @@ uint64_t AllowedPutBytes(const DiskStatus& status, const DiskFacts& facts) {
 SnapshotNeed DecideSnapshot(DiskState state, const DiskFacts& facts) {
   const SpaceFacts& space = facts.space;
   const RaftLogFacts& log = facts.log;
-  if (!FlushFits(space.database_free_bytes, space.memtables_bytes)) return SnapshotNeed::kPostpone;
+  if (!FlushFits(space.database_free_bytes, space.memtables_bytes)) {
+    // Only a flush empties the memtable, so without one the member would refuse puts for good. If
+    // it fails, the member starts again, and that frees the WAL's preallocated space.
+    const bool is_last_chance = state >= DiskState::kAwaitsSpace &&
+                                log.applied_index > log.snapshot_index &&
+                                FlushMayFit(space.database_free_bytes, space.memtables_bytes);
+    return is_last_chance ? SnapshotNeed::kNow : SnapshotNeed::kPostpone;
+  }
   if (log.applied_index <= log.snapshot_index) return SnapshotNeed::kAsUsual;
   const bool helps =
       state == DiskState::kHasSpace

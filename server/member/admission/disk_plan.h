@@ -94,6 +94,8 @@ VoterFacts SummarizeVoters(const ClusterFacts& cluster, uint64_t own_id);
 
 // Whether a flush leaves the space for a start. A flush that fills the disk stops the member.
 bool FlushFits(uint64_t database_free_bytes, uint64_t memtables_bytes);
+// Whether it has a chance: some MiB are free, and the data may compress.
+bool FlushMayFit(uint64_t database_free_bytes, uint64_t memtables_bytes);
 // The bytes of puts that the preallocated space can take now.
 uint64_t PreallocatedPutBytes(const SpaceFacts& space);
 

@@ -139,6 +139,16 @@ class FullDiskTest(DoctorCase):
         self.same_hashes(cluster.members)
         self.no_errors(cluster)
 
+    def test_puts_go_on_if_other_files_leave_less_than_the_memtable(self):
+        m = self.member()
+        self.mount(m.data_dir, 600)
+        client = self.client(m.start())
+        for number in range(35):
+            if number == 20:
+                small_disk.fill(m.data_dir, 16 << 10)
+            self.until("a put", lambda: client.put(b"k", bytes(1_000_000)))
+        self.assertEqual(m.errors(), [])
+
     def test_puts_on_a_full_disk_survive_a_kill_and_a_stop(self):
         m = self.member("--snapshot-count=20")
         self.mount(m.data_dir, 600)

@@ -179,6 +179,8 @@ TEST(DiskPlanTest, Snapshots) {
        {"nothing new", kHasSpace, {Free(24 * kMiB), AllInSnapshot}, kAsUsual},
        {"no space for the flush", kOutOfSpace, {Free(0)}, kPostpone},
        {"no space for a start after it", kFull, {Free(5 * kMiB - 1)}, kPostpone},
+       {"puts still fit", kOutOfSpace, {Free(16 * kMiB), Memtable(20 * kMiB)}, kPostpone},
+       {"the last chance", kAwaitsSpace, {Free(16 * kMiB), Memtable(24 * kMiB)}, kNow},
        {"much is preallocated", kOutOfSpace, {OnlyWalDiskIsFull}, kAsUsual},
        {"it renews the memtable", kOutOfSpace, {OnlyWalDiskIsFull, Memtable(20 * kMiB)}, kNow},
        {"it may free a WAL file", kFull, {Free(20 * kMiB), WalLeft(0)}, kNow},

@@ -122,17 +122,13 @@ void QuorumWait::Await(const CallContext& call, Need need, Done done) {
 }
 
 absl::Duration QuorumWait::WaitOfGoTry(const CallContext& call, absl::Duration now) {
-  const bool is_stream = call.admission().route->is_stream;
-  const bool has_deadline = call.deadline() != absl::InfiniteDuration();
-  // Each try at a closed member needs a new connection, which takes a second. Only a deadline could
-  // show that it is the same call.
-  if (serving_.is_closed() && (is_stream || !has_deadline)) return absl::ZeroDuration();
-  if (is_stream) return kGoStreamWait;
-  // Without a deadline, the connection tells the same request of two clients apart.
-  const void* const connection = has_deadline ? nullptr : call.memory_owner();
+  // Each try at a closed member needs a new connection, which takes a second.
+  if (serving_.is_closed()) return absl::ZeroDuration();
+  if (call.admission().route->is_stream) return kGoStreamWait;
   const size_t hash =
-      absl::HashOf(call.method(), static_cast<const Call&>(call).request(), connection);
-  return pacer_.WaitOf(hash, call.deadline(), now);
+      absl::HashOf(call.memory_owner(), call.method(), static_cast<const Call&>(call).request());
+  // A shorter wait would last until the next review, and so perhaps beyond the deadline.
+  return absl::Floor(pacer_.WaitOf(hash, call.deadline(), now), kReviewInterval);
 }
 
 std::optional<absl::Status> QuorumWait::Verdict(const Waiter& waiter) {

@@ -11,10 +11,7 @@ constexpr absl::Duration kDeadlineJitter = absl::Milliseconds(100);
 constexpr int kWaitPart = 4;
 // Before its next try here, the call may wait as long at each other member.
 constexpr int kMembersMax = 7;
-// Without a deadline, a new call with the same request looks like a try, so the memory is short.
 constexpr absl::Duration kRememberedMin = absl::Seconds(1);
-// With one, it also covers the time that a new connection takes.
-constexpr absl::Duration kRememberedWithDeadlineMin = absl::Seconds(3);
 
 }  // namespace
 
@@ -34,9 +31,7 @@ absl::Duration RetryPacer::WaitOf(size_t request_hash, absl::Duration deadline,
   Tries& tries = call->second;
   if (tries.forget_at <= now) tries.first_at = now;
   const absl::Duration wait = std::min((now - tries.first_at) / kWaitPart, longest);
-  const bool has_deadline = deadline != absl::InfiniteDuration();
-  tries.forget_at =
-      now + (has_deadline ? kRememberedWithDeadlineMin : kRememberedMin) + kMembersMax * wait;
+  tries.forget_at = now + kRememberedMin + kMembersMax * wait;
   return wait;
 }
 

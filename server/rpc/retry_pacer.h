@@ -30,7 +30,7 @@ class RetryPacer {
   // `wait_max`: for how long etcd holds one try.
   explicit RetryPacer(absl::Duration wait_max) : wait_max_(wait_max) {}
 
-  // The wait of a try that arrives now. `request_hash` covers the method and the message.
+  // The wait of a try that arrives now. `request_hash` covers connection, method and message.
   absl::Duration WaitOf(size_t request_hash, absl::Duration deadline, absl::Duration now);
 
  private:

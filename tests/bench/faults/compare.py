@@ -68,6 +68,11 @@ def selected_rows(text):
     return list(rows)
 
 
+def seeds(text):
+    """As strings, since they are keys in JSON."""
+    return list(dict.fromkeys(str(int(seed)) for seed in text.split(",")))
+
+
 def parse_options():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("servers", nargs="*", metavar="NAME[=PROGRAM]",
@@ -78,8 +83,8 @@ def parse_options():
                              "(default: all; with --kubernetes, six rows)")
     parser.add_argument("--kubernetes", action="store_true",
                         help="the clients are real API servers and controller managers")
-    parser.add_argument("--runs", type=int, default=3,
-                        help="of each row, with the seeds from 1 on (default: 3)")
+    parser.add_argument("--seeds", type=seeds, default="1,2,3",
+                        help="each row runs once with each (default: 1,2,3)")
     parser.add_argument("--at-once", type=int, help="clusters (default: 8; with --kubernetes, 2)")
     parser.add_argument("--results", type=Path, default=ROOT / "build/faults",
                         help="the folder for NAME.json and the logs (default: build/faults)")
@@ -91,9 +96,8 @@ def parse_options():
     if options.at_once is None:
         options.at_once = 2 if options.kubernetes else 8
     options.accidents = options.accidents or (KUBERNETES_ROWS if options.kubernetes else list(ROWS))
-    options.seeds = [str(seed) for seed in range(1, options.runs + 1)]  # keys in JSON
-    if min(options.runs, options.at_once) < 1:
-        parser.error("--runs and --at-once must be at least 1")
+    if options.at_once < 1:
+        parser.error("--at-once must be at least 1")
     return options
 
 

@@ -14,13 +14,16 @@ def _texts(records):
                                for record in records)
 
 
+def is_slow(call):
+    return "error" in call or call["at"] - call["began"] > SLOW_SECONDS
+
+
 def _calls(calls, began, stopped):
     failed = [call for call in calls if "error" in call]
     successes = [min(call["at"], stopped) for call in calls if "error" not in call]
     times = sorted([began, *successes, stopped])
     return {"calls": len(calls), "failed": len(failed),
-            "slow": sum("error" in call or call["at"] - call["began"] > SLOW_SECONDS
-                        for call in calls),
+            "slow": sum(map(is_slow, calls)),
             "late": sum(call["began"] >= began + LATE_SECONDS for call in failed),
             "gap": round(max(b - a for a, b in itertools.pairwise(times)), 1),
             "failed_at": sorted(round(call["began"] - began, 1) for call in failed),

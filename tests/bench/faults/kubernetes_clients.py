@@ -7,6 +7,7 @@ import subprocess
 import time
 
 import kube
+from http_pages import b64
 from scene import until
 from scheduled_clients import ScheduledClients
 
@@ -28,6 +29,7 @@ class _Plane(kube.ControlPlane):
         super().__init__(folder, ",".join(f"http://{endpoint}" for endpoint in endpoints))
         self._scene, self._programs = scene, programs
         self._idle = []  # connections
+        self._encryption_key = b64(bytes(32))  # each API server reads the Secrets of the other
 
     def _launch(self, name, *flags):
         with open(self._folder / f"{name}.log", "ab") as log:

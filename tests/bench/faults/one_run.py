@@ -113,7 +113,13 @@ class Run:
         old = scene.put_watched()
         for client in clients:
             client.start_calls()
-        time.sleep(KUBERNETES_WARM_UP_SECONDS)
+        since = time.time()
+
+        def is_calm():
+            """The first requests are slow while the controller managers still start."""
+            troubles = [call["at"] for call in self.journal.find("call") if counts.is_slow(call)]
+            return time.time() - max([since, *troubles]) > KUBERNETES_WARM_UP_SECONDS
+        until("the API servers answer in time", is_calm, 3 * member.PATIENCE_SECONDS)
         due = time.time() + drawn.phase
         scene.ask("Compact", revision=old)
         scene.make_leader(self.leader)
@@ -122,8 +128,10 @@ class Run:
     def _measure(self, clients, drawn, due, steady_call, wake_streams):
         """The accident begins at `due`. `steady_call` names the most frequent kind of call."""
         scene, journal = self.scene, self.journal
-        time.sleep(max(0, due - time.time()))
-        early = [record for record in journal.records if "error" in record]
+        warm = time.time()
+        time.sleep(max(0, due - warm))
+        early = [record for record in journal.records if "error" in record
+                 and (record["what"] == "end" or record["at"] > warm - WARM_UP_SECONDS)]
         require(not early, f"nothing fails before the accident: {early[:1]}")
         self.accident.begin()
         began = self.accident.began

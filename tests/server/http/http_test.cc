@@ -219,7 +219,9 @@ TEST_F(PagesTest, VersionIsForClientsAndSaysWhatIsNotKnownYet) {
   ASSERT_TRUE(fresh.Start(/*wait_until_ready=*/false).ok());
   auto exchange = std::make_shared<FakeExchange>("GET", "/version");
   Pages(fresh.server.get(), &fresh.server->reads(), Pages::Audience::kClients).Serve(exchange);
-  EXPECT_TRUE(absl::StrContains(exchange->answer.body, R"("etcdcluster":"not_decided")"));
+  EXPECT_EQ(exchange->answer.status, 503);  // in place of a closed connection
+  EXPECT_TRUE(absl::StrContains(VersionPage(*fresh.server, "3.7.1", "").body,
+                                R"("etcdcluster":"not_decided")"));
 }
 
 TEST_F(PagesTest, OtherMethodsAndPathsAreRefused) {

@@ -8,6 +8,7 @@
 
 #include <cstdlib>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
@@ -132,6 +133,11 @@ TEST_F(TlsContextTest, ANewAuthorityIsTrustedAndTheOldOneIsNot) {
   TlsPair before = Connect();
   EXPECT_EQ(before.server->peer_common_name(), "old");
   const TestAuthority next("next CA");
+  File("clients.pem", next.certificate() + ca_.certificate());
+  EXPECT_TRUE(Connect().both_ready());
+  before.ClientSays("still here");
+  before.Run();
+  EXPECT_EQ(std::exchange(before.at_server, ""), "still here");
   File("clients.pem", next.certificate());
   EXPECT_FALSE(Connect().server->ready());
   // The client's own certificate is read again as well.
@@ -139,9 +145,9 @@ TEST_F(TlsContextTest, ANewAuthorityIsTrustedAndTheOldOneIsNot) {
   EXPECT_EQ(Connect().server->peer_common_name(), "new");
   File("clients.pem", "");
   EXPECT_EQ(Connect().server->peer_common_name(), "new");
-  before.ClientSays("still here");
+  before.ClientSays("locked out");
   before.Run();
-  EXPECT_EQ(before.at_server, "still here");
+  EXPECT_EQ(before.at_server, "");
 }
 
 TEST_F(TlsContextTest, TheSystemsDirectoryIsReadBeforeTheHandshake) {

@@ -1,5 +1,6 @@
 """File systems of their own for data directories, which tests fill up. They need root."""
 
+import contextlib
 import errno
 import os
 import shutil
@@ -32,3 +33,10 @@ def fill(directory, free_kib):
             except OSError as error:  # somebody was quicker
                 if error.errno != errno.ENOSPC:
                     raise
+
+
+def grow(ballast):
+    """Lets the file from `fill` take the space that has become free since."""
+    with open(ballast, "ab") as file, contextlib.suppress(OSError):
+        disk = os.statvfs(ballast)
+        os.posix_fallocate(file.fileno(), file.tell(), disk.f_bavail * disk.f_bsize)

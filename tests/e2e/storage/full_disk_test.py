@@ -159,7 +159,8 @@ class FullDiskTest(DoctorCase):
         taken = 0
         for stop in m.kill, lambda: self.assertEqual(m.terminate(), 0):
             ballast = small_disk.fill(m.data_dir, 0)
-            m.wait_for_log(GOES_ON)
+            # The member may free a WAL file after the disk was filled.
+            self.until("the warning", lambda: small_disk.grow(ballast) or GOES_ON in m.messages())
             before, taken = taken, taken + self.put_until_refused(client, 50_000)
             self.assertGreater((taken - before) * 50_000, 10 << 20)
             self.assertEqual(m.errors(), [])

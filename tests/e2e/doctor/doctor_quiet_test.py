@@ -19,6 +19,7 @@ SECONDS_BETWEEN_RESTARTS = 15
 
 
 class QuietTest(DoctorCase):
+    counts_stalls = True
 
     def test_the_moment_that_a_member_is_back(self):
         """Without a backup, doctor has no dry run to wait for."""

@@ -44,6 +44,7 @@ class SideBySide(unittest.TestSuite):
 
 
 class DoctorCase(ProcessesTest):
+    # A test that asks whether a healthy cluster stays quiet must set it.
     counts_stalls = False
 
     def other_disk(self):

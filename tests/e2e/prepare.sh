@@ -19,8 +19,9 @@ image() {
     --file "$root/docker/Dockerfile" --tag etcdd-runtime "$root"
 }
 
-# The tool comes first, because its build also gives the server.
+# The tools come first, because their builds also give the server.
 ./build_released.sh dd0a5ec8 etcddutl
+./build_released.sh 1bfefc37 etcddutl
 mapfile -t commits <testdata/released_commits.txt
 for commit in "${commits[@]}"; do
   ./build_released.sh "$commit"

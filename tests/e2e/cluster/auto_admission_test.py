@@ -81,6 +81,9 @@ class AdmissionTest(AutoCase):
     def test_members_of_1_2_0_and_of_this_release_found_a_cluster_together(self):
         self.found_together_with("dd0a5ec8")
 
+    def test_members_of_1_3_0_and_of_this_release_found_a_cluster_together(self):
+        self.found_together_with("1bfefc37")
+
     def found_together_with(self, commit):
         old = {"program": released.program(commit)}
         for places in [old, {}], [{}, old]:  # the first one is the founder

@@ -31,14 +31,20 @@ class OldArchiveTest(ArchiveTest):
         self.assertEqual(self.hash_of(self.restore_file())[1], 5)
 
     def test_the_tool_of_release_1_2_0_restores_what_both_versions_have_uploaded(self):
+        self.check_restore_by("dd0a5ec8")
+
+    def test_the_tool_of_release_1_3_0_restores_what_both_versions_have_uploaded(self):
+        self.check_restore_by("1bfefc37")
+
+    def check_restore_by(self, commit):
         one = self.member("--backup-url", self.url)
-        old = released.program("dd0a5ec8")
+        old = released.program(commit)
         self.folder.joinpath(".unfinished").mkdir(parents=True)
         for number, program in enumerate([old, one.program] * 2):
             self.run_and_put(one, program, b"%d" % number)
         self.assertEqual(len(self.timelines()), 1)
         data_dir = self.path("restored")
-        subprocess.run([released.program("dd0a5ec8", "etcddutl"), "backup", "restore", self.url,
+        subprocess.run([released.program(commit, "etcddutl"), "backup", "restore", self.url,
                         "--keep-revision", "--data-dir", data_dir],
                        check=True, timeout=member.PATIENCE_SECONDS)
         restored = self.member(program=old, data_dir=data_dir).start()

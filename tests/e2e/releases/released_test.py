@@ -141,5 +141,9 @@ class FeaturesOfRelease120Test(FeaturesOfRelease100Test):
     commit = "dd0a5ec8"
 
 
+class FeaturesOfRelease130Test(FeaturesOfRelease100Test):
+    commit = "1bfefc37"
+
+
 if __name__ == "__main__":
     unittest.main()

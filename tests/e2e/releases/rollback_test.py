@@ -27,6 +27,9 @@ class RollbackTest(UsageCase):
     def test_to_1_2_0(self):
         self.check_rollbacks(released.program("dd0a5ec8"))
 
+    def test_to_1_3_0(self):
+        self.check_rollbacks(released.program("1bfefc37"))
+
     def check_rollbacks(self, old):
         self.seeds = itertools.count()
         m = self.alone_with_a_snapshot()

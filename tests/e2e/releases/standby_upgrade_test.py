@@ -22,6 +22,9 @@ class StandbyUpgradeTest(ArchiveTest):
     def test_from_1_2_0(self):
         self.up_and_down(released.program("dd0a5ec8"))
 
+    def test_from_1_3_0(self):
+        self.up_and_down(released.program("1bfefc37"))
+
     def up_and_down(self, old):
         self.start_cluster(old)
         self.writer = self.enterContext(CheckedWriter([self.members], 50, rotates=True))

@@ -1,4 +1,4 @@
-"""What top charges to keys under seeded requests, against docs/reference/monitoring.md."""
+"""What top charges to keys under seeded requests, against a model of its rules."""
 
 import collections
 import random

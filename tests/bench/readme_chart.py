@@ -12,9 +12,9 @@ _PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/performance.md"
 _REQUESTS = "put of 256 bytes", "put of 10 KB", "linearizable get of 256 bytes"
 _TITLE = "Requests a second: three members with TLS, on two cores"
 # In the order of the table's columns, with the colours of kubernetes_plot.py.
-_COLORS = {"etcd 3.7": "#d55e00", "etcdd": "#0072b2"}
-_BARS_LEFT = 70
-_LONGEST_BAR = 320
+_COLORS = {"etcd 3.7": "#d55e00", "this server": "#0072b2"}
+_BARS_LEFT = 85
+_LONGEST_BAR = 305
 _TITLE_HEIGHT = 26
 _REQUEST_HEIGHT = 66
 

@@ -7,6 +7,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import time
 import unittest
 
 import api
@@ -17,11 +18,12 @@ import s3_mock
 from archive_case import backup_metric
 
 RESTORE = ("--initial-cluster-state=auto", "--backup-restore-if-empty")
+SMALL_LOG_BYTES = 64 << 10
 
 
 class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
-    def put(self, of, key):
-        revision = self.client(of).put(key, b"v").header.revision
+    def put(self, of, key, value=b"v"):
+        revision = self.client(of).put(key, value).header.revision
         self.until("the upload", lambda: backup_metric(of, "revision") >= revision)
 
     def keys(self, of):
@@ -95,12 +97,21 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
     def test_a_dry_run_downloads_only_headers_and_small_logs(self):
         store, one = self.in_bucket()
         self.is_green(one.start())
+        self.until("a restore test", lambda: backup_metric(one, "last_proof_timestamp_seconds"))
+        # A dry run is interested in the log file around the last whole second.
+        began = time.monotonic()
+        while time.monotonic() - began < 1.5:
+            self.put(one, b"large", os.urandom(2 * SMALL_LOG_BYTES))
         requests = []
         store.choose = requests.append
         self.doctor(one)
-        ends = [int(each.headers["range"].split("-")[1]) for each in requests
-                if each.kind == "get" and ("/log/" not in each.key or "range" in each.headers)]
-        self.assertLess(max(ends), 2000)
+        gets = [each for each in requests if each.kind == "get"]
+        self.assertTrue(gets)
+        for get in gets:
+            size = len(store.objects.get(get.key, b""))
+            end = int(get.headers["range"].split("-")[1]) if "range" in get.headers else size
+            if "/log/" not in get.key or size > SMALL_LOG_BYTES:
+                self.assertLess(end, 2000, (get.key, size))
 
     def test_a_disabled_kms_key_counts_only_if_a_backup_needs_it(self):
         store, one = self.in_bucket()

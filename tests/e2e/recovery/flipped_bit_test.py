@@ -96,7 +96,7 @@ class FlippedBitTest(ArchiveTest):
         def serves():
             try:
                 return m.ready in m.messages() and self.check(m, "") == []
-            except (AssertionError, grpc.RpcError):
+            except grpc.RpcError:
                 m.wait()  # it may meet the damage at any time, and must exit then
                 return False
         if self.until("data, or an exit", lambda: serves() if m.alive() else "exit") != "exit":
@@ -111,12 +111,18 @@ class FlippedBitTest(ArchiveTest):
         m.start()
         return "restore", ""
 
+    def assert_refused(self, text, call, *args):
+        with self.assertRaises(grpc.RpcError) as caught:
+            call(*args)
+        if caught.exception.code() != grpc.StatusCode.INVALID_ARGUMENT:
+            raise caught.exception
+        self.assertIn(text, caught.exception.details())
+
     def check(self, m, said):
+        """A wrong answer is an AssertionError, and a failed request an RpcError."""
         with api.Client(m.endpoint) as nobody:
-            self.assert_code(grpc.StatusCode.INVALID_ARGUMENT, "user name is empty",
-                             nobody.get, b"key01")
-            self.assert_code(grpc.StatusCode.INVALID_ARGUMENT, "authentication failed",
-                             logins.log_in, nobody, "ben")
+            self.assert_refused("user name is empty", nobody.get, b"key01")
+            self.assert_refused("authentication failed", logins.log_in, nobody, "ben")
             password = logins.PASSWORD
             if new := re.search(r"new password in (\S+)\. ", said):
                 self.assertEqual(os.stat(new[1]).st_mode & 0o77, 0)

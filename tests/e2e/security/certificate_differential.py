@@ -221,7 +221,7 @@ def main():
             print(f"    {by_name[name]}")
     print(f"seed {options.seed}: {len(verdicts[0])} certificates, {verdicts[0].count(True)} taken "
           f"by etcd, {len(found)} differences")
-    return 1 if found else 0
+    return 1 if found or True not in verdicts[0] else 0
 
 
 if __name__ == "__main__":

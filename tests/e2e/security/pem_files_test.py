@@ -104,6 +104,16 @@ class PemFilesTest(MemberTest):
                  for name, welcome, *what in cases if bool(ask(*what)) != welcome]
         self.assertEqual([], wrong, "\n".join(wrong))
 
+    def starts(self, server):
+        """False if it refuses to start. A crash or a hang is no refusal."""
+        try:
+            server.start()
+        except AssertionError:
+            if server.process.poll() != 1:
+                raise
+            return False
+        return True
+
     def layouts(self, text):
         for name, (change, welcome) in LAYOUTS.items():
             changed = change(text)
@@ -193,9 +203,7 @@ class PemFilesTest(MemberTest):
                 flags += ["--client-crl-file", revoked]
             server = self.member("--cert-file", own[0], "--key-file", own[1], *flags)
             server.client_scheme = "https"
-            try:
-                server.start()
-            except AssertionError:
+            if not self.starts(server):
                 return False
             try:
                 with socket.create_connection(("127.0.0.1", server.port)) as plain, \
@@ -237,10 +245,7 @@ class PemFilesTest(MemberTest):
             files = [f"{name}={self.write(name, text)}" for name, text in names if text]
             server = self.member("--auth-token", ",".join(["jwt", "sign-method=ES256", *files]))
             try:
-                server.start()
-                return True
-            except AssertionError:
-                return False
+                return self.starts(server)
             finally:
                 server.stop()
 

@@ -4,6 +4,7 @@ listed = $(if $(ON_DEBIAN),$(shell packaging/packages.sh $(1)))
 PACKAGES = $(call listed,packages.txt) $(if $(BUNDLED),,$(call listed,packages-libraries.txt))
 # The upgrade tests run earlier releases, which load the system's libraries or are built with them.
 TEST_PACKAGES = $(call listed,packages-test.txt) $(call listed,packages-libraries.txt)
+CORE_TEST_PACKAGES = curl etcd-server mold openssl python3-grpcio
 UNIT_TEST_PACKAGES = curl git mold openssl python3-grpcio
 # qemu loads glibc and libcurl from these.
 ARM64_PACKAGES = dpkg-dev file g++-aarch64-linux-gnu libbenchmark-dev:arm64 libcurl4:arm64 qemu-user
@@ -64,7 +65,7 @@ define install_missing
 endef
 
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
-.PHONY: lint test-unit test-long test-ecosystem deps deps-test build server release image
+.PHONY: lint test-unit test-all test-long test-ecosystem deps deps-test build server release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz reference
 .PHONY: compile-commands compile-alone sanitize-build deps-go test-outside-ci test-in-arm64
 .PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64 test-guests
@@ -81,7 +82,8 @@ help:
 	@echo 'make dist      the same for amd64 and arm64; needs Docker'
 	@echo 'make build     the programs and all tests, into build/release'
 	@echo 'make test-unit only the unit tests, which need no other servers and no browser'
-	@echo 'make test      build, and run the fast suite'
+	@echo 'make test      the core suite: raft, storage, a short simulation, real members'
+	@echo 'make test-all  the core suite, then the other tests that need no Docker or Go'
 	@echo 'make test-long the integration suite: Docker, etcd, earlier releases, many faults'
 	@echo 'make image     the container image etcdd:$(VERSION)'
 	@echo 'make lint      the usual linters on newer files'
@@ -113,19 +115,25 @@ server: deps
 release: deps
 	@$(call compile,release,etcdd etcdd-bench etcddutl etcdd_pages)
 
+test: deps
+	$(call install_missing,$(CORE_TEST_PACKAGES))
+	@$(call compile,release,core_tests)
+	@$(REPORT) release "-j $(PROCESS_JOBS) -L core -L '$(OF_PROCESSES)'" \
+	  "-j $(JOBS) -L core -LE '$(OF_PROCESSES)'"
+
 # Tests of processes mostly wait, so the other tests compile meanwhile. Those run afterwards,
 # because the simulator would take the CPUs from the members.
-test: deps
+test-all: deps test
 	$(call install_missing,$(TEST_PACKAGES))
 	@$(call compile,release,process_tests)
 	@$(REPORT) --meanwhile \
 	  '$(HUGE_PAGES) flock build/release.lock cmake --build build/release -j $(JOBS)' release \
-	  "-j $(PROCESS_JOBS) -L '$(OF_PROCESSES)' -LE '$(NOT_SHORT)'" \
-	  "-j $(JOBS) -LE '$(OF_PROCESSES)|$(NOT_SHORT)'"
+	  "-j $(PROCESS_JOBS) -L '$(OF_PROCESSES)' -LE 'core|$(NOT_SHORT)'" \
+	  "-j $(JOBS) -LE 'core|$(OF_PROCESSES)|$(NOT_SHORT)'"
 
 test-unit: deps
 	$(call install_missing,$(UNIT_TEST_PACKAGES))
-	@$(call compile,release)
+	@$(call compile,release,fast_tests)
 	@$(REPORT) release '-j $(JOBS) -L fast'
 
 # The linters and type checks, on files that are new since 7bcdc80.
@@ -158,7 +166,7 @@ $(TOOL): $(SOURCES)
 	$(IN_CONTAINER) release
 	touch -c $(SERVER) $@
 
-test test-unit lint sanitize:
+test test-all test-unit lint sanitize:
 	$(IN_CONTAINER) $@
 
 package:

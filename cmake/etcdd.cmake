@@ -84,8 +84,23 @@ endfunction()
 
 # The programs that the tests with the label `fast` run.
 add_custom_target(fast_tests)
-# The programs that the tests of processes run. `make test` starts those tests once it has these.
+# The programs that the tests of processes run. `make test-all` builds these first.
 add_custom_target(process_tests)
+# The programs that the tests with the label `core` run.
+add_custom_target(core_tests)
+
+# etcdd_core_suite(TESTS ... [PROGRAMS ...]): puts these tests of the present folder into
+# `make test`. PROGRAMS are what they run, beside a program with a test's own name.
+function(etcdd_core_suite)
+  cmake_parse_arguments(ARG "" "" "TESTS;PROGRAMS" ${ARGN})
+  set_property(TEST ${ARG_TESTS} APPEND PROPERTY LABELS core)
+  foreach(name IN LISTS ARG_TESTS)
+    if(TARGET ${name})
+      list(APPEND ARG_PROGRAMS ${name})
+    endif()
+  endforeach()
+  add_dependencies(core_tests ${ARG_PROGRAMS})
+endfunction()
 
 # etcdd_test([OPTIMISED] NAME <target> SOURCES ... DEPENDS ... [LABELS ...] [TIMEOUT seconds])
 # A GoogleTest binary with gtest's own main, run by ctest as one test.

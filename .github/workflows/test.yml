@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       # On Ubuntu, make runs this in a Debian 12 container. With CI=true, an unexpected skip fails
       # the run, so the container needs the right to mount file systems and to create namespaces.
-      - run: make test WERROR=ON
+      - run: make test-all WERROR=ON
         env:
           ETCDD_DOCKER_OPTIONS: --privileged --env CI=true
       - if: failure()

@@ -27,3 +27,5 @@ set_property(TEST differential_test auth_differential_test members_differential_
                   standby_differential_test standby_auth_differential_test
                   standby_client_library_test
              APPEND PROPERTY LABELS long)
+
+etcdd_core_suite(TESTS error_vectors_test hash_vectors_test PROGRAMS etcdd)

@@ -1,7 +1,7 @@
 # Targets of tests/e2e/: the program as a process, seen from outside. See README.md there.
 
 # etcdd_e2e_test(NAME <script without .py> TIMEOUT seconds [LABELS ...] [AS name] [WITH arguments])
-# The labels long, docker and slow keep a test out of `make test`; CONTRIBUTING.md has the tiers.
+# The labels long, docker and slow keep a test out of `make test-all`; see CONTRIBUTING.md.
 # With the label tsan, `make sanitize` runs it as well.
 function(etcdd_e2e_test)
   cmake_parse_arguments(ARG "" "NAME;TIMEOUT;AS" "LABELS;WITH" ${ARGN})
@@ -301,3 +301,5 @@ etcdd_e2e_test(NAME partition_test AS partition_slow WITH --slow TIMEOUT 3600 LA
 etcdd_e2e_test(NAME shipping_chaos_test AS shipping_chaos_slow TIMEOUT 3600 LABELS slow
                WITH --kills 50 --revisions 200 --lost-seconds 2)
 etcdd_e2e_test(NAME failpoint_test AS failpoint_slow WITH --slow TIMEOUT 3600 LABELS slow)
+
+etcdd_core_suite(TESTS e2e_api_test e2e_cluster_test e2e_leader_change_test PROGRAMS etcdd)

@@ -73,3 +73,5 @@ etcdd_test(NAME huge_pages_test SOURCES huge_pages_test.cc DEPENDS etcdd_mvcc)
 if(NOT ETCDD_SANITIZE)
   target_link_libraries(huge_pages_test PRIVATE PkgConfig::jemalloc)
 endif()
+
+etcdd_core_suite(TESTS mvcc_store_test rocks_backend_test watch_hub_test)

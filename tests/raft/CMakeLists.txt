@@ -59,3 +59,5 @@ set_tests_properties(raft_simulation_night PROPERTIES LABELS "slow;nightly" TIME
 add_test(NAME raft_rules_check COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/rules_check.py)
 set_tests_properties(raft_rules_check PROPERTIES LABELS fast TIMEOUT 60)
 add_subdirectory(mutation)
+
+etcdd_core_suite(TESTS raft_test)

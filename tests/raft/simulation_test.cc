@@ -55,7 +55,7 @@ class RandomCluster : public testing::Test {
 TEST_F(RandomCluster, KeepsItsPromises) {
   const uint64_t one = FromEnvironment("ETCDD_RAFT_SEED", 0);
   const uint64_t first = one != 0 ? one : FromEnvironment("ETCDD_RAFT_FIRST_SEED", 1);
-  const uint64_t seeds = one != 0 ? 1 : FromEnvironment("ETCDD_RAFT_SEEDS", 120);
+  const uint64_t seeds = one != 0 ? 1 : FromEnvironment("ETCDD_RAFT_SEEDS", 150);
   for (uint64_t seed = first; seed < first + seeds; ++seed) {
     Run(OptionsOf(seed));
     if (HasFatalFailure()) return;

@@ -147,6 +147,9 @@ endif()
 add_test(NAME sim_seeds COMMAND etcdd_sim --seed=1 ${seeds} --jobs=2)
 set_tests_properties(sim_seeds PROPERTIES LABELS fast TIMEOUT 900 PROCESSORS 2)
 add_dependencies(fast_tests etcdd_sim)
+add_test(NAME sim_first_seeds COMMAND etcdd_sim --seed=1 --seeds=30)
+set_tests_properties(sim_first_seeds PROPERTIES TIMEOUT 900)
+etcdd_core_suite(TESTS sim_first_seeds PROGRAMS etcdd_sim)
 
 # The same seeds must find each fault of planted/, and name it as what it is.
 foreach(name anonymous-read deep-txn empty-password learners-replay lease-gone lock-again

@@ -8,3 +8,5 @@ etcdd_test(
   DEPENDS
     etcdd_snap
     etcdd_test_support)
+
+etcdd_core_suite(TESTS snap_test)

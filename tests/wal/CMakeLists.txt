@@ -25,3 +25,5 @@ etcdd_test(
     etcdd_whole_log
     etcdd_test_support
   LABELS conformance)
+
+etcdd_core_suite(TESTS wal_test)

@@ -106,7 +106,7 @@ class OtherLinuxTest(unittest.TestCase):
         self.assertIn("container: --enable-console", self.make("run"))
 
     def test_the_checks_the_tarball_and_the_package_use_a_container(self):
-        for target in "test", "test-unit", "lint", "sanitize", "tarball", "package":
+        for target in "test", "test-all", "test-unit", "lint", "sanitize", "tarball", "package":
             self.assertIn(f"container: {target}\n", self.make(target))
         self.assertTrue((self.clone / "build/dist/SHA256SUMS").exists())
         self.assertTrue((self.clone / "build/packages/etcdd_1.deb").exists())

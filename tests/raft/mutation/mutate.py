@@ -27,7 +27,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 BAR_PERCENT = 95
 SECONDS_MAX = 300  # a test run that takes longer hangs: caught
-CLUSTER_SEEDS = "150"  # of the randomized cluster, for faults that the scenarios let through
+CLUSTER_SEEDS = "150"  # of the randomized cluster; no more than `make test` runs
 # Parsed once: it is most of what a compilation does.
 PRECOMPILED = ["algorithm", "cstdint", "deque", "functional", "map", "memory", "optional", "string",
                "utility", "vector", "absl/container/inlined_vector.h",

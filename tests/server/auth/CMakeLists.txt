@@ -16,3 +16,5 @@ etcdd_test(NAME auth_service_test
     auth_waits_test.cc
     auth_watch_test.cc
   DEPENDS etcdd_fake_call)
+
+etcdd_core_suite(TESTS auth_service_test auth_test)

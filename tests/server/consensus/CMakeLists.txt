@@ -5,3 +5,5 @@ etcdd_test(NAME fair_shares_test SOURCES fair_queue_test.cc write_window_test.cc
 etcdd_test(OPTIMISED NAME write_window_model_test
   SOURCES cluster_model.cc write_window_model_test.cc
   DEPENDS etcdd_consensus etcdd_test_support)
+
+etcdd_core_suite(TESTS log_storage_test)

@@ -35,3 +35,5 @@ etcdd_test(NAME member_parts_test
   SOURCES leadership_test.cc leases_test.cc members_test.cc stall_watch_test.cc users_test.cc
           leader_priority_test.cc serving_rules_test.cc versions_test.cc
   DEPENDS etcdd_mem_backend etcdd_backend etcdd_member etcdd_proto etcdd_test_support)
+
+etcdd_core_suite(TESTS member_parts_test server_test)

@@ -12,3 +12,5 @@ etcdd_test(NAME rpc_test
     retry_pacer_test.cc
     validation_test.cc
   DEPENDS etcdd_fake_call etcdd_proto etcdd_rpc etcdd_test_support)
+
+etcdd_core_suite(TESTS rpc_test)

@@ -6,6 +6,8 @@ import re
 
 from manual import reader
 
+_KEY = "/etc/etcd/pki/member.key"
+
 
 class MigrationPageTest(reader.PageTest):
     page = "docs/migration.md"
@@ -14,7 +16,7 @@ class MigrationPageTest(reader.PageTest):
     def setUp(self):
         super().setUp()
         self.desk, self.members = self.machine("desk"), self.three()
-        script, = self.below("Before you start")
+        _, script = self.below("Before you start")
         for m in self.members:
             m.write("switch-to-etcdd", self.content(script))
             # The stand-in for systemd runs both services under one user ID.
@@ -63,6 +65,19 @@ class MigrationPageTest(reader.PageTest):
         self.follow(restore, *self.members)
         self.assert_greeting("later", self.members)
         self.await_step("3 of 3 members run etcd.")
+
+    def test_both_services_read_the_keys(self):
+        def read(m, user):
+            return m.run(f"setpriv --reuid {user} --regid {user} --init-groups cat {_KEY}")[1]
+
+        for m in self.members:
+            m.do("sed -i /^etcd:/d /etc/passwd /etc/group && useradd --system --user-group etcd")
+            m.do("install -d -m 755 /etc/etcd && install -d -m 700 -o etcd /etc/etcd/pki")
+            m.do(f"echo secret | install -m 600 -o etcd /dev/stdin {_KEY}")
+            self.assertIn("Permission denied", read(m, "etcdd"))
+        self.follow(self.below("Before you start")[0], self.desk)
+        for m in self.members:
+            self.assertEqual([read(m, user).strip() for user in ("etcd", "etcdd")], ["secret"] * 2)
 
     def test_offline(self):
         def hashes():

@@ -16,6 +16,8 @@ _PANEL_WIDTH, _PANEL_HEIGHT = 360, 200
 # People with each common kind of colour blindness tell these apart (Okabe and Ito).
 _COLORS = ["#d55e00", "#0072b2", "#009e73", "#cc79a7"]
 _LIMITS_MS = {"write": 100, "event": 250}
+# Names that differ by one letter are misread.
+_LABELS = {"etcd": "original etcd", "etcdd": "this server"}
 
 
 def _text(x, y, words, anchor="middle", color="#222", more=""):
@@ -136,7 +138,8 @@ def main():
             verdict = f"held {largest[server]['nodes']:,}"
         else:
             verdict = f"failed at {min(r['nodes'] for r in runs if r['server'] == server):,}"
-        _text(65 + 600 * i / len(colors), 26, f"{server} {verdict} nodes", "start", color,
+        label = _LABELS.get(server, server)
+        _text(65 + 600 * i / len(colors), 26, f"{label} {verdict} nodes", "start", color,
               ' font-size="15" font-weight="bold"')
     _text(_WIDTH - 30, 26, "● held   ○ not held", "end")
     _draw_limits(runs, colors)

@@ -62,7 +62,7 @@ etcdd_library(
   HEADERS cluster/commands.h cluster/desired_state.h cluster/fleet.h cluster/probe.h
     cluster/remote_shell.h
   DEPENDS etcdd_utl_cluster_plan etcdd_utl_init
-  PRIVATE_DEPENDS etcdd_client etcdd_objects etcdd_stubs)
+  PRIVATE_DEPENDS etcdd_backup_stream etcdd_client etcdd_objects etcdd_stubs)
 
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc

@@ -90,7 +90,7 @@ class Guest(Shell):
             LogLevel error
             KexAlgorithms curve25519-sha256
             ControlMaster auto
-            ControlPath {self.folder}/ssh
+            ControlPath {self.folder}/%r
             ControlPersist yes\n""")
         _run("ip", "tuntap", "add", name, "mode", "tap")
         _run("ip", "link", "set", name, "up", "master", "hub")
@@ -147,7 +147,9 @@ class Guest(Shell):
 
     def _await_end(self):
         self.qemu.wait(PATIENCE_SECONDS)
-        subprocess.run(["ssh", "-O", "exit", self.name], capture_output=True, check=False)
+        for user in "root", "alice":
+            subprocess.run(["ssh", "-O", "exit", f"{user}@{self.name}"], capture_output=True,
+                           check=False)
 
     def remove(self):
         self.cut_power()

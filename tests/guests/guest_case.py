@@ -24,6 +24,12 @@ ON_RELEASED = bool(os.environ.get("ON_1_1_0"))
 OPEN_PORT = ("ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379\n"
              "ETCD_ADVERTISE_CLIENT_URLS=http://10.0.0.1:2379\n")
 _PATIENT = "export ETCDCTL_DIAL_TIMEOUT=60s ETCDCTL_COMMAND_TIMEOUT=60s"
+# Nobody answers the questions of `cluster`, and the guests are slow.
+_TOOL = """#!/bin/sh
+[ "$1" != cluster ] || set -- "$@" --timeout 10m --ssh-user "${{SSH_USER:-root}}"
+case $2 in apply | restore) set -- "$@" --yes ;; esac
+exec {} "$@"
+"""
 
 
 def packages():
@@ -44,7 +50,8 @@ class Desk(guest.Shell):
     def __init__(self):
         self.home = pathlib.Path(tempfile.mkdtemp(dir=machine.scratch()))
         (self.home / "etcdctl").symlink_to(reader.etcdctl())
-        (self.home / "etcddutl").symlink_to(os.path.abspath(backup_case.utl_binary()))
+        (self.home / "etcddutl").write_text(_TOOL.format(os.path.abspath(backup_case.utl_binary())))
+        (self.home / "etcddutl").chmod(0o755)
         (self.home / packages()[0].name).symlink_to(packages()[0])
         (self.home / ".env").write_text(f"PATH={self.home}:$PATH; {_PATIENT}\n")
 
@@ -84,6 +91,8 @@ class GuestTest(unittest.TestCase):
         return new
 
     def _remove(self, m):
+        if not m.folder.exists():  # the test has removed it
+            return
         if os.environ.get("TRACE") and m.qemu.poll() is None:
             m.run("journalctl -u etcdd -n 25 | cut -c 1-400")
         m.remove()
@@ -138,6 +147,7 @@ def main():
     # These need the network.
     guest_image.build()
     debian_packages.of_release()
+    debian_packages.of_release("1.3.0")
     reader.etcdctl()
     guest.enter_namespaces()
     unittest.main(module="__main__", verbosity=2)

@@ -14,7 +14,8 @@ ADDRESSES = {"desk": "10.0.0.100", "nas": "10.0.0.9",
 
 _PACKAGES = ("linux-image-cloud-amd64", "systemd", "systemd-sysv", "udev", "dbus", "kmod",
              "iproute2", "procps", "curl", "debconf", "adduser", "init-system-helpers", "e2fsprogs",
-             "openssh-server", "nfs-kernel-server", "busybox-static", "etcd-client", "pipexec")
+             "openssh-server", "nfs-kernel-server", "busybox-static", "etcd-client", "pipexec",
+             "sudo")
 _FILES = {
     "etc/hosts": "127.0.0.1 localhost\n" + "".join(f"{ip} {n}\n" for n, ip in ADDRESSES.items()),
     "etc/resolv.conf": "",
@@ -34,6 +35,10 @@ ExecStart=sh -ec 'ip address add $(hostname -i)/24 dev eth0; ip link set eth0 up
 WantedBy=sysinit.target
 """}
 _SET_UP = """rm /etc/hostname
+useradd --create-home --password '*' alice
+cp -r /root/.ssh /home/alice
+chown -R alice /home/alice
+echo 'alice ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/alice
 systemctl enable address
 systemctl disable nfs-server nfs-blkmap rpcbind.service rpcbind.socket
 systemctl mask timers.target getty.target e2scrub_reap
@@ -112,7 +117,7 @@ def cached(recipe, make):
 
 
 def build(extra_packages=()):
-    """A folder with `disk`, `kernel`, `initrd` and the `key` of root. Debian's etcd-server lies in
-    the guest's /opt, and is not installed."""
+    """A folder with `disk`, `kernel`, `initrd` and the `key` of root and of alice, who may use
+    sudo. Debian's etcd-server lies in the guest's /opt, and is not installed."""
     packages = (*_PACKAGES, *extra_packages)
     return cached(repr((packages, _FILES, _SET_UP, _INIT)), lambda folder: _make(folder, packages))

@@ -10,11 +10,12 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "cmd/etcddutl/init/layout.h"
 
 namespace etcdd::utl::cluster {
 
 struct Options {
-  std::string dir = "cluster";
+  std::string dir = init::kDefaultDirectory;
   std::string ssh_user = "root";                 // empty: the configuration of ssh decides
   std::map<std::string, std::string> ssh_hosts;  // by a member's name or address
   absl::Duration timeout;

@@ -1,6 +1,5 @@
 #include "cmd/etcddutl/cluster/fleet.h"
 
-#include <openssl/evp.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -16,10 +15,10 @@
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/terminal.h"
 #include "proto/rpc.grpc.pb.h"
+#include "server/backup/sha256.h"
 #include "server/base/clock.h"
 #include "server/base/status_macros.h"
 #include "server/client/client.h"
-#include "server/net/tls/openssl.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -282,18 +281,12 @@ void InParallel(size_t count, absl::FunctionRef<void(size_t)> work) {
 }
 
 absl::StatusOr<std::string> HashOfFile(const std::string& path) {
-  const std::unique_ptr<EVP_MD_CTX, net::OpensslFree<EVP_MD_CTX_free>> context(EVP_MD_CTX_new());
-  bool is_ok = context != nullptr && EVP_DigestInit_ex(context.get(), EVP_sha256(), nullptr) == 1;
-  ETCDD_RETURN_IF_ERROR(ReadInPieces(path, [&](std::string_view piece) {
-    is_ok = is_ok && EVP_DigestUpdate(context.get(), piece.data(), piece.size()) == 1;
+  backup::Sha256 hash;
+  ETCDD_RETURN_IF_ERROR(ReadInPieces(path, [&hash](std::string_view piece) {
+    hash.Add(piece);
     return absl::OkStatus();
   }));
-  unsigned char hash[EVP_MAX_MD_SIZE];
-  unsigned size = 0;
-  if (!is_ok || EVP_DigestFinal_ex(context.get(), hash, &size) != 1) {
-    return absl::InternalError("OpenSSL cannot hash " + path);
-  }
-  return absl::BytesToHexString({reinterpret_cast<const char*>(hash), size});
+  return absl::BytesToHexString(hash.Finish());
 }
 
 void Say(const std::string& text) {

@@ -47,10 +47,12 @@ class Planner {
       voters_ += IsVoter(m) ? 1 : 0;
       serving_ += IsVoter(m) && m.serves ? 1 : 0;
     }
-    // Voters that serve come after those that do not, and the leader comes last.
+    // Voters that serve come after those that do not, and the leader comes last. A member that
+    // keeps exiting ends each run, so new machines and stopped members come before it.
     for (Machines* each : {&members_, &removed_}) {
-      std::ranges::stable_sort(*each, {},
-                               [](const Machine* m) { return std::tuple(m->leads, m->serves); });
+      std::ranges::stable_sort(*each, {}, [](const Machine* m) {
+        return std::tuple(m->leads, m->serves, m->is_installed, m->service == Service::kFailing);
+      });
     }
   }
 

@@ -79,8 +79,10 @@ std::string Probe::ObjectionTo(const DesiredMember& member, bool has_token) cons
   const bool has_secret = Has(absl::StrCat("hash:", init::kPeerSecret));
   const bool shares_secret = has_secret && SharesPeerSecret(member);
   // The package starts a cluster of one, which a member sets aside if nobody has written to it.
-  const bool is_used = !present.empty() || has_secret ||
-                       (Has("revision") && Value("revision") != "1" && Value("revision") != "0");
+  // A member that serves elsewhere has its settings from a drop-in, and shows no revision.
+  const bool is_unwritten = Value("revision") == "1" || Value("revision") == "0";
+  const bool runs = Value("state") == "active" || Has("revision");
+  const bool is_used = !present.empty() || has_secret || (runs && !is_unwritten);
   if (is_used && !has_token && !shares_secret) {
     return "has a member of another cluster. Check the address, and --dir";
   }

@@ -23,13 +23,14 @@ call() {
 
 clean_up() {
   rm -rf $folder $uploads
-  rmdir /etc/etcdd 2>/dev/null
+  rmdir /etc/etcdd 2>/dev/null || true
 }
 
 # lock SECONDS. This shell holds the lock until it ends. Every machine has that directory.
+# A power cut may have left the files of an earlier run.
 lock() {
   exec 9</etc/default
-  flock -w "$1" 9 && trap clean_up EXIT && trap exit HUP INT PIPE TERM
+  flock -w "$1" 9 && clean_up && trap clean_up EXIT && trap exit HUP INT PIPE TERM
   reply $?
 }
 

@@ -157,7 +157,7 @@ absl::StatusOr<std::string> AddMember(const Request& request) {
   }
   ETCDD_RETURN_IF_ERROR(
       CreateFolder(directory.PathOf(added.name), MemberFolder(pair, cluster.back(), shared)));
-  return StepsAfterAdd(request.dir, added, MembersOf(directory.members()));
+  return StepsAfterAdd(request.dir, added.name, members);
 }
 
 absl::StatusOr<std::string> RemoveMember(const Request& request) {

@@ -9,14 +9,15 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/members.h"
 #include "cmd/etcddutl/init/settings.h"
 
 namespace etcdd::utl::init {
 
 struct Request {
-  std::string dir = "cluster";  // not empty, and without a final slash
-  int days = 730;               // how long new certificates are valid
+  std::string dir = kDefaultDirectory;  // not empty, and without a final slash
+  int days = 730;                       // how long new certificates are valid
   MemberArguments members;
   std::vector<std::string> sans;  // more hosts for the members' new certificates
   ClusterOptions cluster;

@@ -39,7 +39,7 @@ absl::StatusOr<Selection> Select(const ClusterDirectory& directory, const Record
     ETCDD_ASSIGN_OR_RETURN(const auto certificate,
                            ReadCertificate(directory.PathOf(holder.certificate_file)));
     if (holder.member.has_value()) {
-      selection.recipients.members.push_back(*holder.member);
+      selection.recipients.has_members = true;
     } else if (!record.IsKeyRevoked(certificate)) {
       selection.recipients.clients.push_back(holder.name);
       if (record.MayBeRevoked(certificate)) selection.recipients.doubtful.push_back(holder.name);
@@ -150,7 +150,7 @@ absl::StatusOr<std::string> RenewCertificates(const Request& request) {
   ETCDD_ASSIGN_OR_RETURN(const auto directory, ClusterDirectory::Open(request.dir));
   ETCDD_ASSIGN_OR_RETURN(Record record, Record::Load(directory));
   ETCDD_ASSIGN_OR_RETURN(const Selection selection, Select(directory, record, request.only));
-  if (!sans.empty() && selection.recipients.members.empty()) {
+  if (!sans.empty() && !selection.recipients.has_members) {
     return BadInput("--san is for the certificates of members. Give --only a member's name");
   }
   ETCDD_ASSIGN_OR_RETURN(const auto newest, directory.NewestCa());

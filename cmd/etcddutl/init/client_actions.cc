@@ -94,7 +94,7 @@ absl::StatusOr<std::string> RevokeClient(const Request& request) {
   ETCDD_ASSIGN_OR_RETURN(const auto ca, directory.NewestCa());
   ETCDD_RETURN_IF_ERROR(record.Save(directory, ca));
   ETCDD_RETURN_IF_ERROR(directory.Replace(settings));
-  return StepsAfterRevoke(request.dir, name, count, MembersOf(directory.members())) +
+  return StepsAfterRevoke(request.dir, name, count) +
          (knows_all ? "" : "Warning: " + UnknownCertificates(name) + ".\n");
 }
 

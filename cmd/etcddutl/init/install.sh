@@ -159,8 +159,14 @@ backup_directory() {
   esac
 }
 
+# Only directly below a mount point. On an unmounted share, the backup would go to the local disk.
+create_backup_directory() {
+  share=$(dirname -- "$backup")
+  [ -e "$backup" ] || [ "$share" = / ] || ! mountpoint -q -- "$share" ||
+    install -d -m 700 -o etcdd -g etcdd -- "$backup" || true
+}
+
 check_backup_directory() {
-  # It creates nothing: on an unmounted share, the backup would go to the member's own disk.
   setpriv --reuid etcdd --regid etcdd --init-groups test -w "$backup" ||
     fail "the user etcdd (ID $(id -u etcdd)) cannot write to $backup. Mount the share," \
       "and create that directory with this owner. The ID must be the same on all machines."
@@ -245,9 +251,9 @@ check_kind_of_package() {
   esac
 }
 
-# For roll_back. After an interrupted run, the copy is there already.
+# keep_program NAME, for roll_back. After an interrupted run, the copy is there already.
 keep_program() {
-  [ -n "$package" ] && program=$(command -v etcdd) || return 0
+  [ -n "$package" ] && program=$(command -v "$1") || return 0
   targets="$targets $program"
   if has_new_program && [ -e "$program.earlier" ]; then return; fi
   cp -p -- "$program" "$program.new"
@@ -373,7 +379,11 @@ backup=$(backup_directory)
 # A backup on a share needs one user ID on all machines. If 379 is taken, systemd picks another.
 id etcdd >/dev/null 2>&1 || systemd-sysusers --inline 'u etcdd 379 "etcdd" /var/lib/etcdd'
 # A renewal must work while the share is away.
-[ -e $started ] || [ -z "$backup" ] || check_backup_directory
+if [ -n "$backup" ] &&
+  [ "$(setting ETCD_BACKUP_URL $started 2>/dev/null)" != "$(setting ETCD_BACKUP_URL)" ]; then
+  create_backup_directory
+  [ -e $started ] || check_backup_directory
+fi
 
 install -d -m 755 /etc/default
 [ -d /etc/etcdd ] || install -d -m 755 /etc/etcdd
@@ -392,7 +402,8 @@ fi
 if $restart || [ -n "$package" ]; then check_quorum_stays; fi
 
 if $had_service; then
-  keep_program
+  keep_program etcdd
+  keep_program etcddutl
   # The new program must check the folder, because only it knows a new setting.
   install_package
   if ! verify_folder; then

@@ -5,6 +5,7 @@
 
 namespace etcdd::utl::init {
 
+inline constexpr char kDefaultDirectory[] = "cluster";
 inline constexpr char kCaFolder[] = "ca";
 inline constexpr char kAdminFolder[] = "admin";
 // As root, the administrator keeps full access when authentication is enabled.

@@ -1,6 +1,6 @@
 #pragma once
 
-// The texts that tell the operator what to copy where. The indented lines are shell commands.
+// The texts that tell the operator what has changed. An indented line is the next command.
 //
 // Thread-safe: no state.
 
@@ -13,7 +13,7 @@ namespace etcdd::utl::init {
 
 // Whose folders a command has changed, and which revoked clients it has left out.
 struct Recipients {
-  std::vector<Member> members;
+  bool has_members = false;
   std::vector<std::string> clients;
   std::vector<std::string> revoked;
   std::vector<std::string> doubtful;  // those of `clients` whose key may be revoked
@@ -21,14 +21,13 @@ struct Recipients {
 
 std::string StepsAfterCreate(const std::string& dir, const std::vector<Member>& members,
                              const std::string& backup_url);
-std::string StepsAfterAdd(const std::string& dir, const Member& added,
-                          const std::vector<Member>& others);
+std::string StepsAfterAdd(const std::string& dir, const std::string& name,
+                          const std::vector<Member>& members);
 // `aside` is the new path of the removed member's folder; it is empty if there was none.
 std::string StepsAfterRemove(const std::string& dir, const std::string& name,
                              const std::string& aside, const std::vector<Member>& others);
 std::string StepsAfterClient(const std::string& dir, const std::string& name);
-std::string StepsAfterRevoke(const std::string& dir, const std::string& name, size_t certificates,
-                             const std::vector<Member>& members);
+std::string StepsAfterRevoke(const std::string& dir, const std::string& name, size_t certificates);
 // Says that the client may have certificates which the record lacks. It has no final period.
 std::string UnknownCertificates(const std::string& name);
 std::string StepsAfterRenew(const std::string& dir, const Recipients& to, int days);

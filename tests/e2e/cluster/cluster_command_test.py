@@ -148,8 +148,10 @@ class ClusterCommandTest(reader.PageTest):
                 f"{page.ROOT}/cmd/etcdd/etcdd.service etcdd/systemd && touch etcdd/systemd/a.conf")
         pack = "tar -I 'gzip -1' -cf etcdd.tar.gz etcdd"
         upgrade = APPLY + " --allow-downtime --package etcdd.tar.gz"
-        desk.do(f"cp /bin/false etcdd/etcdd && {pack}")
+        desk.do(f"cp /bin/false etcdd/etcdd && echo >>etcdd/etcddutl && {pack}")
+        programs = m1.do("sha256sum /usr/local/bin/etcdd*")
         self.fails(upgrade, "It runs with its earlier files again")
+        self.assertEqual(m1.do("sha256sum /usr/local/bin/etcdd*"), programs)
         desk.do("etcddutl cluster status")
         before = self.processes()
         desk.do(f"cp /usr/local/bin/etcdd etcdd && echo >>etcdd/etcdd && {pack} && {upgrade}")
@@ -157,6 +159,19 @@ class ClusterCommandTest(reader.PageTest):
         self.assertIn("Nothing was changed", desk.do(upgrade))
         self.assertEqual(m1.do("ls -A /var/lib /usr/local/bin | grep etcdd"),
                          "etcdd\netcddutl\netcdd\n")
+
+    def test_what_it_finds_on_a_new_machine(self):
+        self.desk, m1 = self.machine("desk"), self.machine("m1")
+        self.desk.do("etcddutl init m1=10.0.0.1")
+        # A drop-in has given this member its settings.
+        self.start_services([m1], more="ETCD_INITIAL_CLUSTER=m1=http://10.0.0.1:2380\n")
+        m1.do("rm /etc/default/etcdd")
+        self.fails(APPLY, "has a member of another cluster")
+
+        m1.do("systemctl stop etcdd && rm -r /var/lib/etcdd")
+        m1.write("/etc/etcdd/.staged/backup.key", "of a run that a power cut has ended")
+        self.desk.do(APPLY)
+        m1.do("test ! -e /etc/etcdd/backup.key")
 
     def kill_restore_when(self, command, has_come):
         log = self.desk.start(f"sh -c 'echo $$ >pid; exec {command}'")

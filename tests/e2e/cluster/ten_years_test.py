@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A cluster from `etcddutl init` lives through ten years of events, in the order of a seed.
-After each step every member serves, every valid certificate gets in, and no other one does.
+`cluster apply` makes each change while a client writes. After each step every member serves and has
+all acknowledged writes, every valid certificate gets in, and no other one does.
 
 The calendar of the members and of `etcddutl` jumps ahead, so certificates really expire."""
 
@@ -20,8 +21,13 @@ import sys
 import time
 import unittest
 
+import grpc
+from google.protobuf import json_format
+
+import api
 import backup_case
 import member
+from checked_writer import CheckedWriter
 from manual import machine, reader
 
 parser = argparse.ArgumentParser()
@@ -37,6 +43,7 @@ EVENTS = ("add", "remove", "issue", "issue", "renew", "revoke", "revoke", "rotat
 BAD_LINES = ("export ETCD_LOG_LEVEL=warn", "ETCD_LOG_LEVEL=warn # quiet", "ETCD_ELECTION_TIMEOUT=1",
              "ETCD_CLIENT_CRL_FILE=/etc/etcdd/absent", "ETCD_KEY_FILE=/etc/etcdd/ca.crt",
              "ETCD_LISTEN_METRICS_URLS=http://10.0.0.77:2381")
+NO_REPLY = OSError, http.client.HTTPException
 X509_V_FLAG_NO_CHECK_TIME = 0x200000
 
 
@@ -50,6 +57,30 @@ class Credential:
     last_day: int
     is_recorded: bool = True
     is_revoked: bool = False
+
+
+class Gateway(contextlib.nullcontext):
+    """The administrator's client of one member. gRPC's client would check certificates by the real
+    calendar."""
+
+    def __init__(self, test, m):
+        super().__init__(self)
+        self._test, self._member = test, m
+
+    def put(self, key, value):
+        reply = self._test.call(self._member, "kv/put", {"key": _text(key), "value": _text(value)})
+        if not reply:
+            raise grpc.RpcError(f"{self._member.name} has not answered")
+        return json_format.ParseDict(reply, api.message("PutResponse")())
+
+    def get(self, key, range_end, limit):
+        body = {"key": _text(key), "range_end": _text(range_end), "limit": limit}
+        return json_format.ParseDict(self._test.insist(self._member, "kv/range", body),
+                                     api.message("RangeResponse")())
+
+
+def _text(data):
+    return base64.b64encode(data).decode()
 
 
 class TenYearsTest(reader.PageTest):
@@ -70,19 +101,19 @@ class TenYearsTest(reader.PageTest):
                 self.renew()
             self.set_day(self.day + STEP_DAYS)
         self.check()
+        self.writer.stop()
 
     def create(self):
         subprocess.run(["ip", "neighbour", "flush", "all"], check=True)
         self.desk = self.machine("desk")
         self.members = {m.name: m for m in self.three()}
-        self.removed = set()
         self.clients = {"admin"}  # those that are not revoked
         self.credentials = {}  # by the certificate's text
         self.latest = {}  # by the client's name
         self.trusted = [0]  # the CAs are numbered
         self.next_step = "trust"
         self.has_old_ca_key = True
-        self.renewed_on = self.writes = 0
+        self.renewed_on = 0
         self.set_day(0)
         library = shutil.copy(os.environ["SLOW_CLOCK_LIBRARY"], machine.scratch())
         clock = [f"LD_PRELOAD={library}", f"SLOW_CLOCK_FILE={machine.scratch()}/clock"]
@@ -90,6 +121,9 @@ class TenYearsTest(reader.PageTest):
         self.init("m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --san '*.etcd.example' --set " +
                   " --set ".join(clock))
         self.hand_out()
+        self.writer = self.enterContext(CheckedWriter(
+            [lambda: list(self.members.values())], per_second=5, rotates=True,
+            connect=functools.partial(Gateway, self)))
         self.check()
 
     def set_day(self, day):
@@ -99,13 +133,13 @@ class TenYearsTest(reader.PageTest):
         new.chmod(0o644)
         new.rename(new.with_suffix(""))
 
-    def printed_installs(self, arguments):
-        blocks = self.desk.do(f"etcddutl init {arguments}").split("\n\n")
-        return [block for block in blocks if block.startswith("  scp ")]
+    def apply(self):
+        """The command. Of two voters, the quorum needs both."""
+        flag = " --allow-downtime" if len(self.members) < 3 else ""
+        return "etcddutl cluster apply --yes --package etcdd_1.deb" + flag
 
     def init(self, arguments):
-        for block in self.printed_installs(arguments):
-            self.desk.do(block)
+        self.desk.do(f"etcddutl init {arguments} && {self.apply()}")
 
     def hand_out(self, keeps_ca=False):
         """Gives each client the files in its folder. Until then it uses those that it has."""
@@ -128,7 +162,7 @@ class TenYearsTest(reader.PageTest):
         if credential is not self.latest[credential.name] or credential.is_revoked:
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         connection = http.client.HTTPSConnection(m.ip, 2379, timeout=30, context=context)
-        with contextlib.closing(connection), contextlib.suppress(OSError):
+        with contextlib.closing(connection), contextlib.suppress(*NO_REPLY):
             connection.connect()
             if shown := connection.sock.getpeercert():
                 self.assertIn(("DNS", "*.etcd.example"), shown["subjectAltName"])
@@ -148,10 +182,9 @@ class TenYearsTest(reader.PageTest):
 
     def check(self):
         everything = {"key": "AA==", "range_end": "AA==", "count_only": True}
+        self.writer.wait_for(1, self.members.values())
         for m in self.members.values():
-            self.writes += 1
-            self.insist(m, "kv/put", {"key": base64.b64encode(b"%d" % self.writes).decode()})
-            self.assertEqual(int(self.insist(m, "kv/range", everything)["count"]), self.writes)
+            self.writer.check(Gateway(self, m))
             for each in self.credentials.values():
                 is_valid = (not each.is_revoked and each.ca in self.trusted
                             and self.day < each.last_day)
@@ -161,19 +194,6 @@ class TenYearsTest(reader.PageTest):
         for name in self.clients:
             self.assertLess(self.day, self.latest[name].last_day)
             self.assertIn(self.latest[name].ca, self.trusted)
-
-    def listed(self, m):
-        return {each["peerURLs"][0]: each["ID"] for each in
-                self.insist(m, "cluster/member/list", {"linearizable": True})["members"]}
-
-    def change_members(self, change, body, is_done):
-        """Repeats it until the list shows it, because a reply may be lost."""
-        m = next(iter(self.members.values()))
-        over = member.deadline()
-        while not is_done(self.listed(m)):
-            self.assertFalse(over(), f"the cluster refuses to {change} {body}")
-            if not self.call(m, f"cluster/member/{change}", body):
-                time.sleep(0.5)
 
     def scrap(self, m):
         self._machines.remove(m)
@@ -189,26 +209,15 @@ class TenYearsTest(reader.PageTest):
 
     def add(self):
         unused = sorted({"m1", "m2", "m3", "m4"} - {*self.members})
-        m = self.fresh_machine(self.random.choice(unused))
-        url = f"https://{m.ip}:2380"
-        if m.name in self.removed:
-            self.change_members("add", {"peerURLs": [url], "isLearner": True},
-                                lambda listed: url in listed)
-        self.members[m.name] = m
-        new, others = self.printed_installs(f"add {m.name}={m.ip}")
-        self.desk.do(new)
-        self.check()
-        self.desk.do(others)
+        name = self.random.choice(unused)
+        self.members[name] = m = self.fresh_machine(name)
+        self.init(f"add {name}={m.ip}")
 
     def remove(self):
-        name = self.random.choice(sorted(self.members))
-        others, = self.printed_installs(f"remove {name}")
-        m = self.members.pop(name)
-        url = f"https://{m.ip}:2380"
-        self.change_members("remove", {"ID": self.listed(m)[url]}, lambda listed: url not in listed)
+        m = self.members.pop(self.random.choice(sorted(self.members)))
+        self.init(f"remove {m.name}")
+        self.assertEqual((m.servers(), m.path("/etc/etcdd").exists()), ([], False))
         self.scrap(m)
-        self.removed.add(name)
-        self.desk.do(others)
 
     def lose_machine(self):
         if len(self.members) < 3:  # the other one would have no quorum
@@ -217,12 +226,11 @@ class TenYearsTest(reader.PageTest):
         name = self.random.choice(sorted(self.members))
         self.scrap(self.members.pop(name))
         self.members[name] = self.fresh_machine(name)
-        self.desk.do(f"scp -r cluster/{name} etcdd_1.deb {name}: && "
-                     f"ssh {name} sh {name}/install.sh etcdd_1.deb")
+        self.desk.do(self.apply())
 
     def issue(self, name=None):
         name = name or self.random.choice(sorted({"app", "alice@example.com"} - self.clients))
-        self.init(f"client {name}")
+        self.desk.do(f"etcddutl init client {name}")
         self.clients.add(name)
         self.hand_out()
 
@@ -231,14 +239,14 @@ class TenYearsTest(reader.PageTest):
         own = [each for each in self.credentials.values() if each.name == name]
         if self.random.random() < 0.3:
             self.desk.do(f"rm -r cluster/{name}")
-        self.init(f"revoke {name} | tee printed")
-        self.assertEqual("rotate the CA" in self.desk.path("printed").read_text(),
+        self.assertEqual("rotate the CA" in self.desk.do(f"etcddutl init revoke {name}"),
                          not self.has_old_ca_key)
         for each in own:
             each.is_revoked |= each.is_recorded
         self.clients.remove(name)
         if name == "admin":
             self.issue(name)
+        self.desk.do(self.apply())
 
     def renew(self):
         if not self.has_old_ca_key and self.next_step == "issue":
@@ -263,9 +271,9 @@ class TenYearsTest(reader.PageTest):
     def lose_directory(self):
         processes = [m.servers() for m in self.members.values()]
         self.desk.do("rm -r cluster")
-        for command in self.below("Rebuild a lost directory"):
-            result = self.desk.run(command.text.replace("m1 m2 m3", " ".join(self.members)))
-            self.assertIsNone(command.fault(*result), result)
+        for name in self.members:
+            self.follow(self.changed("Rebuild a lost directory", "m1", name)[:3], self.desk)
+        self.follow(self.below("Rebuild a lost directory")[3:], self.desk)
         self.assertEqual([m.servers() for m in self.members.values()], processes)
         self.check()
         for each in self.credentials.values():
@@ -273,18 +281,17 @@ class TenYearsTest(reader.PageTest):
         self.trusted.append(self.trusted[-1] + 1)
         self.next_step, self.has_old_ca_key = "issue", False
         for name in self.clients - {"admin"}:
-            self.init(f"client {name}")
+            self.desk.do(f"etcddutl init client {name}")
         self.hand_out()
 
     def edit_badly(self):
-        first, *others = (self.members[name] for name in sorted(self.members))
+        members = self.members.values()
         installed = "sha256sum /etc/default/etcdd* /etc/etcdd/* /etc/etcdd/.*.env*"
-        before = first.do(installed), [m.servers() for m in others]
+        files, processes = [m.do(installed) for m in members], [m.servers() for m in members]
         self.desk.do(f"sed -i '$a {self.random.choice(BAD_LINES)}' cluster/*/etcdd.env")
-        loop = self.below("Change the settings")[0].text
-        loop = loop.replace("m1 m2 m3", " ".join(sorted(self.members)))
-        self.assertIn("Error:", self.desk.do(loop))
-        self.assertEqual((first.do(installed), [m.servers() for m in others]), before)
+        self.assertNotEqual(self.desk.run(self.apply())[0], 0)
+        self.assertEqual([m.do(installed) for m in members], files)
+        self.assertLessEqual(sum(m.servers() != old for m, old in zip(members, processes)), 1)
         self.desk.do("sed -i '$d' cluster/*/etcdd.env")
 
 

@@ -43,15 +43,13 @@ class IncidentsTest(unittest.TestCase):
         cls.run_steps("etcddutl init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --dir 'the shop' "
                       "--backup-url file:///mnt/backup"
                       + "".join(f" --set {name}={value}" for name, value in SETTINGS.items()))
-        cls.desk.do("export ETCDCTL_COMMAND_TIMEOUT=20s")
+        cls.desk.do(". */admin/etcdctl.env && export ETCDCTL_COMMAND_TIMEOUT=20s")
         cls.desk.insist("etcdctl put /app/greeting hello")
 
     @classmethod
     def run_steps(cls, command):
-        """Runs it, and then the commands that it prints."""
-        steps = [line for line in cls.desk.do(command).splitlines()
-                 if line.startswith("  ") and line.strip() != "etcddutl doctor"]
-        cls.desk.do("\n".join(steps))
+        """Runs it, and then the command that it prints."""
+        cls.desk.do(*re.findall(r"(?m)^  (.*)", cls.desk.do(command)))
 
     def report_where(self, holds):
         over = member.deadline(2 * member.PATIENCE_SECONDS)

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """The commands of docs/backup.md do what it says."""
 
-import copy
 import json
 import re
 import subprocess
@@ -9,7 +8,7 @@ import subprocess
 import relay
 import s3_mock
 import s3_servers
-from manual import machine, reader
+from manual import machine, page, reader
 
 URL = "file:///mnt/backups/etcd"
 DATA = "/var/lib/etcdd"
@@ -29,10 +28,6 @@ def await_archive(m, revision):
         span["to"]["revision"] >= revision for one in timelines(m) for span in one["restorable"]))
 
 
-def install(desk, name, package=""):
-    desk.do(f"scp -r cluster/{name} {package} {name}: && ssh {name} sh {name}/install.sh {package}")
-
-
 def change_settings(desk, lines):
     variables = tuple(re.findall(r"^\w+=", lines, re.MULTILINE))
     for name in NAMES:
@@ -40,36 +35,21 @@ def change_settings(desk, lines):
         kept = [line for line in file.read_text("utf-8").splitlines(keepends=True)
                 if not line.startswith(variables)]
         file.write_text("".join(kept) + lines, "utf-8")
-        install(desk, name)
+    desk.do("etcddutl cluster apply")
 
 
 class BackupPageTest(reader.PageTest):
     page = "docs/backup.md"
 
-    def changed(self, heading, old, new):
-        """The commands below a heading, with a replacement that the page asks for."""
-        printed = self.below(heading)
-        changed = copy.deepcopy(printed)
-        for original, command in zip(printed, changed):
-            original.used = True
-            command.text = command.text.replace(old, new)
-        return changed
+    def restore(self, target):
+        return self.changed("Restore a cluster", "--time -10m", target)[0]
 
-    def steps(self, target):
-        return self.changed("Restore a cluster", "--time -10m", target)
-
-    def restore_first_member(self, first, others, m):
-        """Runs `first`, and writes the flags that it prints into `others`."""
-        code, output = m.run(first.text)
-        self.assertIsNone(first.fault(code, output), output)
-        pinned = re.search("other members with: (.*)", output)[1]
-        others.text = others.text.replace("FLAGS", pinned)
-
-    def assert_fails_and_starts_nothing(self, command, m, reason):
-        code, output = m.run(command.text)
+    def assert_changes_nothing(self, desk, target, reason):
+        before = [m.servers() for m in self._machines]
+        code, output = desk.run(self.restore(target).text)
         self.assertNotEqual(code, 0)
         self.assertIn(reason, output)
-        self.assertEqual(m.servers(), [])
+        self.assertEqual([m.servers() for m in self._machines], before)
 
     def assert_restored(self, desk):
         for number in 1, 2, 3:
@@ -90,16 +70,9 @@ class BackupPageTest(reader.PageTest):
         self.addCleanup(relay.Relay(9000, s3.port, host="10.0.0.200").close)
         return f"{s3.url()}?endpoint=http://10.0.0.200:9000&style=path"
 
-    def replace(self, m):
-        """A new machine at the address of a lost one."""
-        self._machines.remove(m)
-        m.switch_off()
-        return self.machine(m.name)
-
     def test_a_new_archive_and_test_systems(self):
         desk, m1, _, _ = self.init_cluster(options="")
         *prepare, settings, _ = self.below("Keep an archive")
-        desk.do("rmdir /mnt/backups/etcd")
         self.follow(prepare, desk)
         change_settings(desk, self.content(settings))
         self.check_archive(desk)
@@ -118,26 +91,21 @@ class BackupPageTest(reader.PageTest):
             desk.end()
 
     def test_ten_minutes_ago(self):
-        desk, m1, m2, m3 = self.init_cluster()
+        desk, m1, *_ = self.init_cluster()
         await_archive(m1, 2)
         before = m1.do("date -u +%FT%T.%NZ").strip()
         desk.do("etcdctl put greeting mistake")
         await_archive(m1, 3)
-        look, stop, first, others, health = self.steps(f"--time {before}")
-        self.follow(look, m1)
-        self.follow(stop, desk)
-        # As printed, it asks for a time before this cluster existed.
-        self.assert_fails_and_starts_nothing(self.steps("--time -10m")[2], m1, "nearest moment")
-        self.restore_first_member(first, others, m1)
-        self.follow(others, m2, m3)
-        self.follow(health, desk)
+        self.assert_changes_nothing(desk, "--time -10m", "nearest moment")
+        self.follow(self.restore(f"--time {before}"), desk)
         self.assert_restored(desk)
         await_archive(m1, BUMPED)
-        self.follow(self.below("Accept a loss") + self.below("After the restore"), desk)
+        self.follow(self.below("Accept a loss"), desk)
+        m1.do(f"test -d {DATA}/member.replaced.1")
 
     def test_new_machines_from_s3(self):
         desk, m1, m2, m3 = self.init_cluster(options="")
-        _, *make_key, settings, for_s3 = self.below("Keep an archive")
+        *make_key, settings, for_s3 = self.below("Keep an archive")
         self.follow(make_key, desk)
         for name in NAMES:
             desk.write(f"cluster/{name}/backup.credentials",
@@ -149,57 +117,39 @@ class BackupPageTest(reader.PageTest):
 
         m1, m3 = self.replace(m1), self.replace(m3)
         m1.do(f"mkdir -p {DATA} disk/lost+found && chown etcdd disk && mount -n --bind disk {DATA}")
-        for m in m1, m3:
-            install(desk, m.name, "etcdd_1.deb")
-        look, stop, first, others, health = self.steps("")
-        self.follow(look, m1)
-        self.follow(stop, desk)
+        m2.do("systemctl stop etcdd")
         m2.do(f"mount -n --bind {DATA} {DATA} && mkdir disk && mv {DATA}/member/wal/* disk"
               f" && mount -n --bind disk {DATA}/member/wal")
-        for m in m1, m2, m3:
-            m.do(f"openssl rand -hex 32 >{KEY_FILE}")
-            self.assert_fails_and_starts_nothing(first, m, "wrong key")
-            m.do(f"cat {m.name}/backup.key >{KEY_FILE}")
+        # m2 may not write to that disk. The restore still needs m3, which comes after it.
+        self.assertIn("m2 exited at its start",
+                      desk.run("etcddutl cluster apply --package etcdd_1.deb")[1])
+        m3.do(f"cp {KEY_FILE} key && openssl rand -hex 32 >{KEY_FILE}")
+        self.assert_changes_nothing(desk, "", "wrong key")
+        m3.do(f"cat key >{KEY_FILE}")
 
-        m1.do(f"chown root {DATA}")  # as on a new volume
-        self.restore_first_member(first, others, m1)
-        self.follow(others, m2)
-        # The last machine comes when the archive has a newer timeline.
-        await_archive(m1, BUMPED)
-        self.follow(others, m3)
-        self.follow(health, desk)
+        m1.do(f"systemctl stop etcdd && chown root {DATA}")  # as on a new volume
+        self.follow(self.restore(""), desk)
         self.assert_restored(desk)
-        self.follow(stop, desk)  # a running member deletes files while find reads them
         for m in m1, m2, m3:
+            m.do("systemctl stop etcdd")  # a running member deletes files while find reads them
             self.assertEqual(m.do(f"find {DATA} ! -user etcdd ! -name lost+found"), "")
         m2.do(f"test -d {DATA}/member.replaced.1/wal")
 
     def test_a_snapshot_file(self):
-        desk, m1, m2, m3 = self.init_cluster()
+        desk, m1, *_ = self.init_cluster()
         *save, export = self.below("Snapshot files")
         self.assert_value(desk, "greeting", "hello", "https://10.0.0.1:2379")
         self.follow(save, desk)
-        desk.do("for m in m1 m2 m3; do scp backup.db $m:; done; etcdctl put greeting later")
+        desk.do("etcdctl put greeting later")
         self.assert_value(desk, "greeting", "later", "https://10.0.0.1:2379")
-        look, stop, first, others, health = self.steps("backup.db")
-        others.text = others.text.replace("FLAGS", "backup.db FLAGS")
-        self.follow(look, m1)
-        self.follow(stop, desk)
-        m1.do("install -d -m 700 -o etcdd /mnt/backups/new && mv backup.db whole.db")
+        m1.do("systemctl stop etcdd")
         self.follow(export, desk)
         self.assertIn("revision 3", m1.do("etcddutl check backup.db"))
 
-        m1.do("head -c 9000 whole.db >backup.db")
-        self.assert_fails_and_starts_nothing(first, m1, "backup.db")
-        m1.do("mv whole.db backup.db")
-        for command in first, others:
-            command.text, start = command.text.split(" && ")
-        self.restore_first_member(first, others, m1)
-        self.follow(others, m2, m3)
+        desk.do("head -c 9000 backup.db >part.db")
+        self.assert_changes_nothing(desk, "part.db", "snapshot.db")
+        self.follow(self.restore("backup.db"), desk)
         change_settings(desk, "ETCD_BACKUP_URL=file:///mnt/backups/new\n")
-        for m in m1, m2, m3:
-            m.do(start)
-        self.follow(health, desk)
         self.assert_restored(desk)
         await_archive(m1, BUMPED)
 
@@ -223,9 +173,10 @@ class BackupPageTest(reader.PageTest):
         await_archive(m, 3)
         self.assertIn("holds", m.do(f"etcddutl backup list {SETTINGS}"))
         old, empty = sorted(one["name"] for one in timelines(m))
-        self.follow(self.changed("A cluster has started empty", "TIMELINE", old), m)
-        m.do("etcddutl check saved.db && systemctl stop etcdd")
-        m.do(self.steps(f"--timeline {old}")[2].text)
+        _, stop, restore, _ = (command.text.replace("--time -10m", f"--timeline {old}")
+                               for command in page.parse(page.read("docs/reference/by-hand.md"))
+                               if command.heading == "Restore")
+        m.do(f"{stop} && {restore}")
         self.assert_value(m, "greeting", "hello")
         self.follow(self.changed("Delete a timeline", "TIMELINE", empty), m)
 

@@ -13,7 +13,7 @@ WITHOUT_TEST = {
     "docs/performance.md": "its commands are benchmarks that take minutes",
     "docker/README.md": "compose_test takes the same steps, under names and ports of its own",
 }
-PAGES = ["README.md", "docker/README.md",
+PAGES = ["README.md", "docker/README.md", "docs/reference/by-hand.md",
          *(f"docs/{path.name}" for path in (page.ROOT / "docs").glob("*.md"))]
 
 EXAMPLE = """# One

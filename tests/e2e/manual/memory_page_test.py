@@ -6,7 +6,7 @@ from manual import reader
 
 class MemoryPageTest(reader.PageTest):
     page = "docs/memory.md"
-    not_run = dict.fromkeys(["for m in", "echo", "until", "systemctl"],
+    not_run = dict.fromkeys(["ssh root@m1 systemctl", "echo", "until", "systemctl"],
                             "needs systemd; tests/guests/service_test.py sets the limits")
 
     def test_the_page(self):

@@ -20,7 +20,7 @@ while True:
 def add_settings_of_m1(desk, lines):
     with desk.path("cluster/m1/etcdd.env").open("a") as settings:
         settings.write(lines)
-    desk.do("scp -r cluster/m1 root@m1: && ssh root@m1 sh m1/install.sh")
+    desk.do("etcddutl cluster apply")
 
 
 class OperationsPageTest(reader.PageTest):
@@ -36,9 +36,8 @@ class OperationsPageTest(reader.PageTest):
         desk.insist("ETCDCTL_ENDPOINTS=https://10.0.0.1:2379 etcdctl put k v")
         machine.until("the span", lambda: "etcdserverpb.KV/Put" in log.read_text())
 
-        for probe in self.below("Monitor the cluster") + self.below("A slow disk"):
-            machine.until(probe.text, lambda probe=probe: not probe.fault(*desk.run(probe.text)))
-            probe.used = True
+        self.follow(self.below("Monitor the cluster"), desk)
+        desk.insist("curl -sf http://10.0.0.1:2381/readyz")
         metrics = desk.do("curl -s http://10.0.0.1:2381/metrics")
         for name in "bytes", "held_seconds_total":
             self.assertIn(f"\netcdd_write_window_{name} ", metrics)
@@ -58,6 +57,8 @@ class OperationsPageTest(reader.PageTest):
 
     def test_usage_and_quotas(self):
         desk, *_ = self.init_cluster()
+        for pair in "users/ada admin", "jobs/1 waiting", "jobs/1 running":
+            desk.do(f"etcdctl put /app/{pair}")
         self.follow(self.below("Find what fills the database") + self.below("Limit a prefix"), desk)
         desk.do("etcdctl put /app/jobs/2 waiting")
 
@@ -66,23 +67,19 @@ class OperationsPageTest(reader.PageTest):
         put = "head -c 750000 /dev/urandom | base64 | etcdctl put large"
         machine.until("a full database", lambda: "space exceeded" in desk.run(put)[1])
         desk.insist("etcdctl alarm list | grep alarm:NOSPACE")
-        refused, doctor, compact, *checks = self.below("A full database")
-        self.follow(refused, desk)
+        doctor, compact = self.below("A full database")
         self.follow(doctor, desk, may_fail=True)  # its exit code reports the alarm
         revision = re.search(r"etcdctl\s+compact\s+(\d+)", desk.run(doctor.text)[1])[1]
         compact.text = compact.text.replace("REVISION", revision)
-        self.follow([compact, *checks], desk)
+        self.follow(compact, desk)
+        desk.insist("etcdctl endpoint health && etcdctl put greeting hello")
 
     def test_move_the_wal(self):
         desk, m1, *_ = self.init_cluster()
         members = desk.do("etcdctl member list | cut -d, -f1")
         m1.do("mkdir /mnt/wal /var/lib/disk && mount --bind /var/lib/disk /mnt/wal")
         m1.write("/etc/fstab", "/var/lib/disk /mnt/wal none bind 0 0\n")
-        *move, setting, start, check = self.below("Move the WAL to its own disk")
-        self.follow(move, desk)
-        add_settings_of_m1(desk, self.content(setting))
-        self.assertEqual(m1.servers(), [])
-        self.follow([start, check], desk)
+        self.follow(self.below("Move the WAL to its own disk"), desk)
         self.assert_value(desk, "greeting", "hello", "https://10.0.0.1:2379")
         self.assertEqual(desk.do("etcdctl member list | cut -d, -f1"), members)
         m1.do("ls /var/lib/disk/*.wal && ! ls /var/lib/etcdd/member/wal/*.wal")

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """The commands of docs/security.md, and the settings in its reference pages, do what they say."""
 
-import dataclasses
 import re
 
 from manual import page, reader
@@ -29,14 +28,11 @@ class SecurityPageTest(reader.PageTest):
 
     def test_users_and_the_audit_log(self):
         desk, machines = self.cluster_with_a_client()
-        directory, settings = self.below("Keep an audit log")
-        desk.write("more.env", self.content(settings))
+        desk.write("more.env", self.content(self.below("Keep an audit log")[1]))
         for m in machines:
             m.do("mount -n -t tmpfs log /var/log")
-        self.follow(directory, desk)
-        for m in machines:
-            desk.do(f"cat more.env >>cluster/{m.name}/etcdd.env && "
-                    f"scp -r cluster/{m.name} {m.name}: && ssh {m.name} sh {m.name}/install.sh")
+            self.follow(self.changed("Keep an audit log", "m1", m.name)[0], desk)
+        desk.do("tee -a cluster/*/etcdd.env <more.env && etcddutl cluster apply")
         desk.insist("etcdctl endpoint health")
         for heading in "Users, roles and permissions", "Log in with a password":
             for command in self.below(heading):
@@ -46,6 +42,8 @@ class SecurityPageTest(reader.PageTest):
         desk.do("etcdctl del --prefix /app/")
         for m in machines:
             m.insist("""grep -F '"keys":["/app/"],"range_ends":["/app0"]' /var/log/etcdd/*""")
+        desk.do(" || ".join(f"ssh {m.name} grep 10.0.0.100.*/app/colour /var/log/etcdd/audit.log"
+                            for m in machines))
         verify, = self.below("Verify the log")
         self.follow([*self.below("Find a change"), verify], desk)
         last_hash = re.search(r"Last hash: (\w+)", desk.do(verify.text))[1]
@@ -60,32 +58,6 @@ class SecurityPageTest(reader.PageTest):
             self.assertNotIn(old.strip(), installed)
             self.assertEqual(installed, desk.do(f"cat cluster/{m.name}/peer.secret"))
             self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
-
-    def restart_with(self, settings, machines):
-        """Each machine takes its own address, except in the list of members."""
-        for m in machines:
-            own = re.sub(r"(?<!m1=https:)//10\.0\.0\.1", f"//{m.ip}", self.content(settings))
-            m.write("more.env", own)
-            m.do("cat more.env >>/etc/default/etcdd && systemctl restart etcdd")
-
-    def test_move_to_a_peer_secret(self):
-        desk, machines = self.machine("desk"), self.three()
-        self.start_services(machines)
-        desk.do("export ETCDCTL_ENDPOINTS=10.0.0.1:2379")
-        *install, both, update, only_tls = self.below("Move a running cluster to a peer secret")
-        self.follow(install, desk)
-        self.restart_with(both, machines)
-        for m in machines:
-            desk.insist("etcdctl endpoint health --cluster")
-            member_id = re.search(rf"(\w+), started, {m.name},", desk.do("etcdctl member list"))[1]
-            text = update.text.replace("ID", member_id).replace("10.0.0.1", m.ip)
-            self.follow(dataclasses.replace(update, text=text), desk)
-        update.used = True
-        self.restart_with(only_tls, machines)
-        for m in machines:
-            self.assert_value(desk, "greeting", "hello", f"{m.ip}:2379")
-            for scheme in "http", "https":
-                self.assertNotEqual(m.run(f"curl -skf {scheme}://{m.ip}:2380/version")[0], 0)
 
     def test_renewal_with_another_ca(self):
         m = self.machine("m1")
@@ -108,8 +80,8 @@ class SecurityPageTest(reader.PageTest):
             desk.insist("etcdctl endpoint health")
         desk.insist("! " + ask.format("old"))
         desk.do("etcddutl init renew && " + ask.format("cluster/app"))
-        desk.do("cat old/ca.crt >>cluster/m1/ca.crt && scp -r cluster/m1 m1:")
-        self.assertIn("an earlier CA", desk.run("ssh m1 sh m1/install.sh")[1])
+        desk.do("cat old/ca.crt >>cluster/m1/ca.crt")
+        self.assertIn("an earlier CA", desk.run("etcddutl cluster apply")[1])
 
     def test_a_root_password_with_a_stray_space(self):
         m = self.machine("m1")

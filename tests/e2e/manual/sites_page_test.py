@@ -6,7 +6,7 @@ import signal
 from manual import machine, page, reader
 
 
-def linked(path, heading, example="m4"):
+def linked(path, heading, example):
     """The commands of a section that the page links to, with m4 in place of its example."""
     text = page.read(path).replace(example, "m4")
     commands = [command for command in page.parse(text) if command.heading == heading]
@@ -17,9 +17,6 @@ def linked(path, heading, example="m4"):
 class SitesPageTest(reader.PageTest):
     page = "docs/sites.md"
 
-    def install_folders(self, desk):
-        self.follow(linked("docs/tls-cluster.md", "Change the settings"), desk)
-
     def await_standby(self, desk):
         desk.insist("etcdctl member list | grep ', started, m4, .*, true$'")
         desk.insist("ssh m4 curl -sf 127.0.0.1:2381/readyz")
@@ -27,17 +24,14 @@ class SitesPageTest(reader.PageTest):
     def test_priorities(self):
         desk, m1, *_ = self.init_cluster()
         self.follow(self.below("Voters in three sites"), desk)
-        self.install_folders(desk)
         m1.insist("curl -s 127.0.0.1:2381/metrics | grep -x 'etcd_server_is_leader 1'")
 
     def test_fail_over_and_back(self):
         desk, *voters = self.init_cluster()
         m4 = self.machine("m4")
-        add, lag = self.below("A standby")
-        _, install, _ = linked("docs/membership.md", "Add a member")
-        self.follow([add, install], desk)
+        *add, lag = self.below("A standby")
+        self.follow(add, desk)
         self.await_standby(desk)
-        self.install_folders(desk)
         machine.until(lag.text, lambda: not lag.fault(*desk.run(lag.text)))
         lag.used = True
         self.assert_value(desk, "greeting", "hello", "https://10.0.0.4:2379")
@@ -48,11 +42,14 @@ class SitesPageTest(reader.PageTest):
         self.follow(self.below("Fail over"), desk)
         m4.do('test -z "$(find /var/lib/etcdd ! -user etcdd)"')
 
-        replace, _ = linked("docs/membership.md", "Replace a member", "m3")
-        self.follow([*self.below("Fail back"), replace], desk)
+        for m in voters:
+            set_aside, *start = self.changed("Fail back", "m1", m.name)
+            self.follow(set_aside, desk)
+        self.follow(start + linked("docs/membership.md", "Replace a member", "m3"), desk)
         self.await_standby(desk)
         self.assert_value(desk, "greeting", "hello")
         self.assert_value(desk, "site", "b")
+        desk.do("etcddutl cluster status")
 
 
 if __name__ == "__main__":

@@ -1,42 +1,72 @@
 #!/usr/bin/env python3
-"""The commands of docs/upgrades.md do what it says."""
+"""The commands of docs/upgrades.md, on directories and members that earlier releases have made."""
+
+import os
 
 import released
-from manual import machine, reader
+from manual import reader
 
-_RELEASE_1_2 = "dd0a5ec8"
+_APPLY = "etcddutl cluster apply --yes"
 
 
 class UpgradesPageTest(reader.PageTest):
     page = "docs/upgrades.md"
-    not_run = dict.fromkeys(("sha256sum", "diff", "sh -e"), "package_test does it under systemd")
 
-    def machine(self, name):
-        m = super().machine(name)
-        m.install("etcdd", released.program(_RELEASE_1_2))
-        m.install("etcddutl", released.program(_RELEASE_1_2, "etcddutl"))
-        return m
+    def pack(self, desk, package, programs):
+        """A package for the stand-in for apt-get."""
+        desk.do("rm -rf tree && mkdir tree")
+        for name in "etcdd", "etcddutl":
+            desk.do(f"ln -s {os.path.abspath(programs(name))} tree/{name}")
+        desk.do(f"tar -chf {package} -C tree etcdd etcddutl")
 
-    def test_from_1_2_with_unchanged_settings(self):
-        desk, *machines = self.init_cluster()
-        loop, doctor = self.below("Upgrade a cluster")
-
-        def old_members():
-            return [m for m in machines if "etcdd Version: 1.2." in m.do("etcdd --version")]
-
-        def upgrades_all():
-            self.follow(loop, desk, may_fail=True)  # it stops during an election
-            return not old_members()
-
-        desk.do("ssh m3 systemctl stop etcdd")
-        self.assertFalse(upgrades_all())
-        self.assertEqual(old_members(), machines)
-        desk.do("ssh m3 systemctl start etcdd")
-        machine.until("the upgrade", upgrades_all)
-        self.follow([doctor, *self.below("Versions")], desk)
-        self.assertNotIn(" 1.2.0", desk.run(doctor.text)[1])
+    def released_cluster(self, commit):
+        """By the commands of that release. The workstation then has the new tool."""
+        self.mount_share()
+        desk, machines = self.machine("desk"), self.three()
+        self.pack(desk, "old.deb", lambda name: released.program(commit, name))
+        self.pack(desk, "etcdd_new.deb", self.programs().get)
+        desk.do(f"{released.program(commit, 'etcddutl')} init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 "
+                "--backup-url file:///mnt/backups/etcd && install -d -o etcdd /mnt/backups/etcd")
+        desk.do(f"{released.program(commit, 'etcddutl')} init client app && cp -r cluster/app app")
         for m in machines:
+            for name in "etcdd", "etcddutl":
+                m.install_copy(name, released.program(commit, name))
+            desk.do(f"scp -r cluster/{m.name} old.deb {m.name}: && "
+                    f"ssh {m.name} sh {m.name}/install.sh old.deb")
+        desk.do(". cluster/admin/etcdctl.env")
+        desk.insist("etcdctl endpoint health && etcdctl put greeting hello")
+        return desk, machines
+
+    def assert_all_run(self, program, desk, machines):
+        for m in machines:
+            pid, = m.servers()
+            m.do(f"cmp /proc/{pid}/exe {os.path.abspath(program)}")
             self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
+
+    def change_and_upgrade(self, commit):
+        desk, machines = self.released_cluster(commit)
+        before = [m.servers() for m in machines]
+        desk.do(f"etcddutl init renew && {_APPLY} && etcddutl cluster status")
+        self.assertEqual([m.servers() for m in machines], before)
+        machines[0].do("test ! -e m1/peer.secret")
+
+        desk.do(f"etcddutl init revoke app && {_APPLY}")
+        desk.insist("! curl -sf --cacert app/ca.crt --cert app/client.crt --key app/client.key "
+                    "https://10.0.0.1:2379/version")
+        desk.do("sed -i '$a ETCD_KEY_FILE=/etc/etcdd/absent' cluster/*/etcdd.env")
+        self.assertIn("It runs with its earlier files again", desk.run(_APPLY)[1])
+        desk.do("sed -i '$d' cluster/*/etcdd.env")
+
+        self.follow(self.below("Upgrade a cluster"), desk)
+        self.assert_all_run(self.programs()["etcdd"], desk, machines)
+        desk.do(_APPLY + " --package old.deb")
+        self.assert_all_run(released.program(commit), desk, machines)
+
+    def test_from_1_2(self):
+        self.change_and_upgrade("dd0a5ec8")
+
+    def test_from_1_3(self):
+        self.change_and_upgrade("1bfefc37")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""The restore commands of docs/backup.md in fresh containers, which have only the member's
-environment file, the key and a new volume. The archive is encrypted, and in S3 on loopback."""
+"""The restore commands of docs/reference/by-hand.md in fresh containers, which have only the
+member's environment file, the key and a new volume. The archive is encrypted, and in S3 on
+loopback."""
 
 import os
 import pathlib
@@ -68,9 +69,9 @@ class DisasterTest(backup_case.BackupTest):
                 "ETCD_LISTEN_PEER_URLS": m.peer, "ETCD_INITIAL_ADVERTISE_PEER_URLS": m.peer,
                 "ETCD_INITIAL_CLUSTER": ",".join(f"{one.name}={one.peer}" for one in machines)}
             (m.folder / "env").write_text("".join(f"{k}={v}\n" for k, v in settings.items()))
-        _, _, first, others, _ = [command.text.replace("--time -10m", "")
-                                  for command in page.parse(page.read("docs/backup.md"))
-                                  if command.heading == "Restore a cluster"]
+        *_, first, others = [command.text.replace("--time -10m", "")
+                             for command in page.parse(page.read("docs/reference/by-hand.md"))
+                             if command.heading == "Restore"]
         pinned = re.search("other members with: (.*)", self.restore_and_start(machines[0], first))
         for m in machines[1:]:
             self.restore_and_start(m, others.replace("FLAGS", pinned[1]))

@@ -159,7 +159,7 @@ class PackageTest(case.ClusterTest):
                         "systemctl daemon-reload")
         old_pid = self.main_pid()
         _, difference, _ = (self.on_machine(command.text.replace("amd64", architecture))
-                            for command in page.parse(page.read("docs/upgrades.md"))
+                            for command in page.parse(page.read("docs/reference/by-hand.md"))
                             if command.heading == "With the tarball")
         self.assertIn("< Environment=FROM_OLD_UNIT", difference)
         self.assertNotEqual(self.main_pid(), old_pid)

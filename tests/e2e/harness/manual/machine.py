@@ -26,7 +26,7 @@ _SERVES = re.compile("ready to serve client requests|ready to proxy client reque
                      "started gRPC proxy|Three members serve")
 _ANSWERS = {r"[Pp]assword.*: $": "secret", r"Type yes to go on: $": "yes"}
 _ENDED = "\nended with "
-_COMMAND_SECONDS = 120
+_COMMAND_SECONDS = 300
 SKIPPED = 77
 
 

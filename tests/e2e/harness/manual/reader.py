@@ -1,5 +1,6 @@
 """The base of the tests that follow a page of the manual as a person would (README.md here)."""
 
+import dataclasses
 import functools
 import os
 import re
@@ -116,10 +117,20 @@ class PageTest(unittest.TestCase):
             m.do(f"systemctl start {unit}")
         m.insist(f"etcdctl --endpoints {m.ip}:2379 put greeting hello")
 
+    def replace(self, m):
+        """A new machine at the address of a lost one."""
+        self._machines.remove(m)
+        m.switch_off()
+        for other in self._machines:  # they remember its hardware address
+            other.do("ip neighbour flush all")
+        return self.machine(m.name)
+
     def mount_share(self):
-        """/mnt becomes a share of all machines that are made afterwards."""
-        subprocess.run(["mount", "-n", "-t", "tmpfs", "share", "/mnt"], check=True)
-        self.addCleanup(subprocess.run, ["umount", "-n", "/mnt"], check=True)
+        """/mnt and /mnt/backups become shares of all machines that are made afterwards."""
+        for place in "/mnt", "/mnt/backups":
+            os.makedirs(place, exist_ok=True)
+            subprocess.run(["mount", "-n", "-t", "tmpfs", "share", place], check=True)
+            self.addCleanup(subprocess.run, ["umount", "-n", place], check=True)
 
     def init_cluster(self, options="--backup-url file:///mnt/backups/etcd", count=3):
         """The set-up that the guide assumes, with the key `greeting`. Returns the workstation,
@@ -129,10 +140,7 @@ class PageTest(unittest.TestCase):
         machines = [self.machine(f"m{number + 1}") for number in range(count)]
         desk.write("etcdd_1.deb", "")
         desk.do(f"etcddutl init {' '.join(f'{m.name}={m.ip}' for m in machines)} {options}")
-        desk.do("install -d -m 700 -o etcdd -g etcdd /mnt/backups/etcd")
-        for m in machines:
-            desk.do(f"scp -r cluster/{m.name} etcdd_1.deb {m.name}: && "
-                    f"ssh {m.name} sh {m.name}/install.sh etcdd_1.deb")
+        desk.do("etcddutl cluster apply --yes --package etcdd_1.deb")
         desk.do(". cluster/admin/etcdctl.env")
         desk.insist("etcdctl endpoint health")
         desk.insist("etcdctl put greeting hello")
@@ -143,6 +151,14 @@ class PageTest(unittest.TestCase):
         found = [command for command in self.commands if command.heading == heading]
         self.assertTrue(found, f"{self.page} has no commands below '{heading}'")
         return found
+
+    def changed(self, heading, old, new):
+        """The commands below a heading, with a replacement that the page asks for."""
+        for command in self.below(heading):
+            command.used = True
+        return [dataclasses.replace(command, text=command.text.replace(old, new),
+                                    printed=[line.replace(old, new) for line in command.printed])
+                for command in self.below(heading)]
 
     def follow(self, commands, *machines, may_fail=False):
         """Types each command on all of the machines, and checks what it prints."""

@@ -97,20 +97,14 @@ def journalctl(*words):
 
 
 def apt_get(*words):
-    """A first installation, on a machine that has its settings already, or an upgrade."""
+    """As the install script calls it. The script starts the member itself."""
     *options, package = (word for word in words
                          if word not in ("--allow-downgrades", "--reinstall", "--no-remove"))
     assert options == ["install", "--yes", "-o", "Dpkg::Options::=--force-confold"]
-    assert "/" in package and os.path.isfile(package)
+    assert "/" in package and os.path.isfile(package) and "ETCDD_DO_NOT_START" in os.environ
     Service("etcdd").journal.touch()
     if os.path.getsize(package):  # a test's package is empty, or a tar file of programs
         subprocess.run(["tar", "-xf", package, "-C", "/usr/local/bin"], check=True)
-    if "ETCDD_DO_NOT_START" not in os.environ:
-        # The package holds the program under test. An older one is mounted over that.
-        program = "/usr/local/bin/etcdd"
-        if pathlib.Path("/proc/self/mountinfo").read_text("utf-8").count(f" {program} ") > 1:
-            subprocess.run(["umount", "-n", "--lazy", program], check=True)
-        systemctl("restart", "etcdd")
 
 
 def make(target):

@@ -6,6 +6,7 @@ add_subdirectory(os/memory)
 add_subdirectory(metrics)
 add_subdirectory(metrics/top)
 add_subdirectory(config)
+add_subdirectory(health)
 add_subdirectory(crypto)
 
 # state
@@ -22,7 +23,6 @@ add_subdirectory(images)
 
 # member
 add_subdirectory(upkeep)
-add_subdirectory(health)
 add_subdirectory(member)
 add_subdirectory(concurrency)
 

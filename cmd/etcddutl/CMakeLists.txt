@@ -8,7 +8,7 @@ etcdd_library(
     migrate/migration_run.h output.h restore_options.h restore_target.h scratch_dir.h source.h
     terminal.h
   DEPENDS etcdd_backup etcdd_base absl::status absl::statusor absl::strings
-  PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_mvcc etcdd_proto etcdd_raft
+  PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_replay etcdd_mvcc etcdd_proto etcdd_raft
     etcdd_rocks_backend etcdd_member etcdd_wal)
 
 # The commands for archives, and undo.
@@ -62,7 +62,7 @@ etcdd_library(
   HEADERS cluster/commands.h cluster/desired_state.h cluster/fleet.h cluster/probe.h
     cluster/remote_shell.h
   DEPENDS etcdd_utl_cluster_plan etcdd_utl_init
-  PRIVATE_DEPENDS etcdd_backup_stream etcdd_client etcdd_objects etcdd_stubs)
+  PRIVATE_DEPENDS etcdd_backup_stream etcdd_client etcdd_objects etcdd_replay etcdd_stubs)
 
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc

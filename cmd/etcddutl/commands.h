@@ -8,7 +8,6 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/etcddutl/confirm.h"
 #include "server/backup/restore.h"
 
 namespace etcdd::utl {
@@ -32,7 +31,8 @@ struct RestoreFlags {
   bool set_aside_old_data = false;
   bool is_for_service = false;  // the files go to the service's user
   bool is_list_from_settings = false;  // so `initial_cluster` may be out of date
-  Consent consent;
+  bool asks = false;  // before it replaces data
+  bool yes = false;
   std::string scratch_parent;  // not empty: a dry run, which restores there and deletes the result
 
   bool IsDryRun() const { return !scratch_parent.empty(); }

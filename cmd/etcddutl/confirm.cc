@@ -9,14 +9,6 @@
 
 namespace etcdd::utl {
 
-bool WillAsk(const Consent& consent) {
-  if (consent.yes || isatty(STDIN_FILENO) == 0) return false;
-  if (consent.scripts_need_yes) return true;
-  // A script inherits its terminal. But only a typed command leads the foreground process group.
-  const pid_t foreground = tcgetpgrp(STDIN_FILENO);
-  return isatty(STDERR_FILENO) != 0 && (foreground <= 0 || foreground == getpid());
-}
-
 std::string PlanText(const std::vector<std::string>& steps) {
   std::string text;
   for (const std::string& step : steps) {
@@ -25,9 +17,9 @@ std::string PlanText(const std::vector<std::string>& steps) {
   return text;
 }
 
-absl::Status Confirm(const std::vector<std::string>& steps, const Consent& consent) {
-  if (!WillAsk(consent)) {
-    if (consent.yes || !consent.scripts_need_yes) return absl::OkStatus();
+absl::Status Confirm(const std::vector<std::string>& steps, bool yes) {
+  if (yes) return absl::OkStatus();
+  if (isatty(STDIN_FILENO) == 0) {
     return absl::FailedPreconditionError(
         "nothing was changed: without a terminal to ask on, this command needs --yes or --dry-run");
   }

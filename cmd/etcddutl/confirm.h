@@ -1,9 +1,10 @@
 #pragma once
 
-// How a command that can lose data shows its plan and asks. Call it after the checks that can
-// refuse, and before the first change. The answer may take long: hold a lock, or check again.
+// How a command shows its plan and asks. Call it after the checks that can refuse, and before the
+// first change. The answer may take long: hold a lock, or check again.
 //
-//   ETCDD_RETURN_IF_ERROR(Confirm({"Delete 12 files"}, {.yes = flags.yes}));
+// A command that a release has run without a question must never ask: a job may have a terminal on
+// which nobody types.
 
 #include <string>
 #include <vector>
@@ -13,22 +14,13 @@
 namespace etcdd::utl {
 
 inline constexpr char kYesHelp[] = "Do not ask for confirmation";
-
-struct Consent {
-  bool yes = false;  // --yes
-  // False for a command that scripts may run without --yes. It asks only if a person has typed
-  // it, and both stdin and stderr are a terminal.
-  bool scripts_need_yes = false;
-};
-
-// Whether Confirm asks. A caller can skip a plan that is costly to make.
-bool WillAsk(const Consent& consent);
+inline constexpr char kUnusedYesHelp[] = "No effect: this command asks nothing";
 
 // Each step is a sentence without its full stop. It may hold users' text.
 std::string PlanText(const std::vector<std::string>& steps);
 
-// Prints the plan and the question to stderr, if it asks. Cancelled: the answer was not yes.
-// FailedPrecondition: a script has left out --yes.
-absl::Status Confirm(const std::vector<std::string>& steps, const Consent& consent);
+// Unless `yes` is set, prints the plan and the question to stderr. Cancelled: the answer was not
+// yes. FailedPrecondition: there is no terminal to ask on.
+absl::Status Confirm(const std::vector<std::string>& steps, bool yes);
 
 }  // namespace etcdd::utl

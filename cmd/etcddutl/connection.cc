@@ -1,6 +1,7 @@
 #include "cmd/etcddutl/connection.h"
 
 #include <algorithm>
+#include <cstdio>
 #include <cstdlib>
 #include <limits>
 #include <map>
@@ -202,8 +203,14 @@ absl::Status Connection::TakeSettings() const {
   if (is_of_member) {
     ETCDD_ASSIGN_OR_RETURN(const server::Config config, ReadSettings(*command_));
     if (IsGiven("endpoints") || IsGiven("discovery-srv")) return absl::OkStatus();
-    endpoints = absl::StrJoin(server::UrlTexts(config.advertise_client_urls), ",");
+    if (NamesClientUrls(*command_))
+      endpoints = absl::StrJoin(server::UrlTexts(config.advertise_client_urls), ",");
     variables[VariableOf("cacert")] = config.client_tls.trusted_ca_file;
+  }
+  if (endpoints.empty() && variables[VariableOf("discovery-srv")].empty() &&
+      !IsGiven("endpoints") && !IsGiven("discovery-srv")) {
+    return absl::InvalidArgumentError(
+        "--env-file names no endpoint. Set ETCDCTL_ENDPOINTS in it, or give --endpoints");
   }
   const std::string of_shell = FromEnvironment("endpoints");
   if (!of_shell.empty() && !endpoints.empty() && of_shell != endpoints) {
@@ -249,9 +256,13 @@ absl::StatusOr<client::ClientOptions> Connection::Options() const {
   return options;
 }
 
-absl::StatusOr<std::unique_ptr<client::Client>> Connection::Connect() const {
+absl::StatusOr<std::unique_ptr<client::Client>> Connection::Connect(bool changes_data) const {
   static const base::Clock* const clock = base::NewSystemClock().release();
   ETCDD_ASSIGN_OR_RETURN(const client::ClientOptions options, Options());
+  if (changes_data) {
+    std::fprintf(stderr, "Cluster to change: %s\n",
+                 ForTerminal(absl::StrJoin(options.endpoints, ",")).c_str());
+  }
   return client::Client::Make(options, *clock);
 }
 

@@ -33,8 +33,9 @@ class Connection {
   // What flags and variables say. May ask for a password, and the DNS for endpoints.
   // InvalidArgument names the flag or variable.
   absl::StatusOr<client::ClientOptions> Options() const;
-  // A client with these options. It connects at its first call.
-  absl::StatusOr<std::unique_ptr<client::Client>> Connect() const;
+  // A client with these options. It connects at its first call. A command that changes data prints
+  // the endpoints to stderr.
+  absl::StatusOr<std::unique_ptr<client::Client>> Connect(bool changes_data = false) const;
   // Whether a flag, such as "command-timeout", or its variable is set.
   bool IsGiven(std::string_view name) const;
   // The flags with which another command in the same shell reaches `endpoint` as `user`, each after

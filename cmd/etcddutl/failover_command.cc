@@ -30,7 +30,6 @@ struct FailoverFlags {
   std::string data_dir;
   std::string wal_dir;
   server::FailoverRequest request;
-  Consent consent;
 };
 
 absl::Status FailOverHere(const server::Config& config, server::FailoverRequest request) {
@@ -57,18 +56,6 @@ absl::Status FailOverHere(const server::Config& config, server::FailoverRequest 
   return server::RunFailoverCommand(host, config, request, {memory, open_backend, print});
 }
 
-// The dry run shows who has the most writes. The failover repeats its checks after the answer.
-absl::Status ConfirmFailover(const server::Config& config, server::FailoverRequest request,
-                             const Consent& consent) {
-  if (request.is_dry_run || !WillAsk(consent)) return absl::OkStatus();
-  request.is_dry_run = true;
-  ETCDD_RETURN_IF_ERROR(FailOverHere(config, std::move(request)));
-  return Confirm({"Make " + config.name + " the only voter, and remove all other members",
-                  "Give up the writes that this member lacks",
-                  "Bump the revision, and drop the history before it"},
-                 consent);
-}
-
 absl::Status FailOver(const CLI::App& command, const FailoverFlags& flags) {
   constexpr uint64_t kUsualBump = 1'000'000'000;
   ETCDD_ASSIGN_OR_RETURN(server::Config config, ReadMemberConfig(command, flags.member));
@@ -80,8 +67,7 @@ absl::Status FailOver(const CLI::App& command, const FailoverFlags& flags) {
   // The member's log speaks of the flag. This command prints its own result.
   base::SetLogLevel(base::LogLevel::kError);
   server::IgnoreHarmlessSignals();
-  absl::Status status = ConfirmFailover(config, request, flags.consent);
-  if (status.ok()) status = FailOverHere(config, std::move(request));
+  const absl::Status status = FailOverHere(config, std::move(request));
   if (!server::PartDamagedBy(status).has_value()) {
     return {status.code(), ForTerminal(std::string(status.message()))};
   }
@@ -115,7 +101,7 @@ void AddFailoverCommand(CLI::App& app, std::function<absl::Status()>& run) {
       ->check(CLI::Range(uint64_t{1}, kBumpMax));
   command.add_flag("--dry-run", flags->request.is_dry_run,
                    "Ask the peers and the archive, and change nothing");
-  command.add_flag("--yes", flags->consent.yes, kYesHelp);
+  command.add_flag("--yes", kUnusedYesHelp);
   command.add_flag("--ignore-archive", flags->request.gives_up_others,
                    "Fail over even if the archive or a removed member shows a newer cluster, and "
                    "give up its writes");

@@ -52,7 +52,6 @@ struct Flags {
   std::string wal_dir;
   std::string ignored;
   bool is_ignored = false;
-  bool yes = false;
 };
 
 using Command = std::function<absl::Status()>;
@@ -81,11 +80,7 @@ absl::Status PrepareExport(CLI::App& command, Flags& flags) {
     flags.export_path = flags.path;
     command.get_option("SOURCE")->clear();
   }
-  ETCDD_RETURN_IF_ERROR(ApplySettings(command));
-  std::error_code error;
-  if (std::filesystem::file_size(flags.export_path, error) == 0 || error) return absl::OkStatus();
-  return Confirm({"Overwrite " + flags.export_path + " with a snapshot of " + flags.path},
-                 {.yes = flags.yes});
+  return ApplySettings(command);
 }
 
 void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
@@ -135,7 +130,7 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
   out.add_option("--wal-dir", flags.wal_dir, "WAL directory, if it is separate");
   out.add_option("--target-version", flags.target_version,
                  "Write the file for this version of etcd, such as 3.5");
-  out.add_flag("--yes", flags.yes, kYesHelp);
+  out.add_flag("--yes", kUnusedYesHelp);
   AddSettingsFlagsFor(out, "SOURCE");
   RequireUnlessSettings(out, "FILE");
   out.get_option("FILE")->description("Snapshot file to write");

@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/etcddutl/commands.h"
+#include "cmd/etcddutl/confirm.h"
 
 namespace etcdd::utl {
 
@@ -23,7 +24,7 @@ inline void AddMemberFlags(CLI::App& command, RestoreFlags& to) {
       ->capture_default_str();
   command.add_flag("--set-aside-old-data", to.set_aside_old_data,
                    "Restore over a stopped member, and keep its old data in member.replaced.N");
-  command.add_flag("--yes", to.consent.yes, kYesHelp);
+  command.add_flag("--yes", to.yes, to.asks ? kYesHelp : kUnusedYesHelp);
 }
 
 }  // namespace etcdd::utl

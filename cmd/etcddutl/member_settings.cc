@@ -18,7 +18,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_replace.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/layout.h"
@@ -32,8 +31,13 @@ namespace {
 
 // The type of an argument that the settings' data directory can stand for.
 constexpr char kDataDirType[] = "PATH";
-// In an etcdctl.env from `init`, a shell sets this to the folder of that file.
-constexpr char kClientFolderVariable[] = "etcdctl_folder";
+// The defaults of etcdd.service apply to this file, even if it sets nothing.
+constexpr char kServiceSettingsPath[] = "/etc/default/etcdd";
+
+bool IsOfService(const std::string& path) {
+  std::error_code error;
+  return std::filesystem::equivalent(path, kServiceSettingsPath, error);
+}
 
 std::string DataDirArgument(const CLI::App& command) {
   for (const CLI::Option* option : command.get_options()) {
@@ -76,11 +80,20 @@ absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path
     return std::ranges::any_of(*variables,
                                [&](const auto& one) { return one.first.starts_with(prefix); });
   };
-  if (!has("ETCD_") && !has("AWS_") && absl::StrContains(text, "data-dir:")) {
-    return Mistake(path, "it sets no variable of etcdd. Give YAML with --config-file");
+  for (const auto& [name, value] : *variables) {
+    const bool names_target = name.ends_with("_DIR") || name.ends_with("_CLIENT_URLS") ||
+                              name.ends_with("_BACKUP_URL") || name.ends_with("_CONFIG_FILE");
+    if (!name.starts_with("export") || !absl::StrContains(name, "ETCD_")) continue;
+    if (has("ETCD_") && !names_target) continue;  // it gets the warning below
+    return Mistake(
+        path, absl::StrCat("a shell reads the line \"", name,
+                           "=\", and systemd ignores it. Delete that line, or the word export"));
   }
-  if (has(kClientFolderVariable)) {
-    return Mistake(path, "these are a client's settings. Give a member's, such as its etcdd.env");
+  if (!has("ETCD_") && !has("AWS_") && !IsOfService(path)) {
+    return Mistake(path,
+                   absl::StrContains(text, "ETCDCTL_")
+                       ? "these are a client's settings. Give a member's, such as its etcdd.env"
+                       : "it sets no variable of etcdd. Give YAML with --config-file");
   }
   FindFilesBeside(path, *variables);
   // The caller's keys would win over the member's other sources of credentials.
@@ -185,14 +198,23 @@ absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI
   ETCDD_ASSIGN_OR_RETURN(const std::string text, ReadEnvFile(path));
   const auto variables = ParseEnvironmentFile(text);
   if (!variables.ok()) return Mistake(path, variables.status().message());
+  const auto sets = [&variables](const char* name) {
+    return std::ranges::any_of(
+        *variables, [name](const auto& one) { return absl::StrContains(one.first, name); });
+  };
+  if (!sets("ETCDCTL_ENDPOINTS") && (sets("ETCD_") || !sets("ETCDCTL_"))) return found;
   std::error_code error;
-  const std::string folder = std::filesystem::canonical(path, error).parent_path().string();
-  for (const auto& [name, value] : *variables) {
-    if (name.starts_with("ETCD_")) return std::map<std::string, std::string>();
-    if (!name.starts_with("ETCDCTL_")) continue;
-    found[name] = absl::StrReplaceAll(value, {{absl::StrCat("$", kClientFolderVariable), folder}});
-  }
-  return found;
+  auto of_client =
+      ParseClientFile(text, std::filesystem::canonical(path, error).parent_path().string());
+  return of_client.ok() ? of_client : Mistake(path, of_client.status().message());
+}
+
+bool NamesClientUrls(const CLI::App& command) {
+  const auto path = command["--env-file"]->as<std::string>();
+  if (command.count("--config-file") > 0 || IsOfService(path)) return true;
+  auto variables = ParseEnvironmentFile(ReadEnvFile(path).value_or(""))
+                       .value_or(std::map<std::string, std::string>());
+  return !variables["ETCD_ADVERTISE_CLIENT_URLS"].empty() || !variables["ETCD_CONFIG_FILE"].empty();
 }
 
 bool HasSettings(const CLI::App& command) {
@@ -204,9 +226,10 @@ bool TakesListFromSettings(const CLI::App& command) {
   return HasSettings(command) && list != nullptr && list->count() == 0;
 }
 
-absl::Status ApplySettings(CLI::App& command) {
+absl::Status ApplySettings(CLI::App& command, server::BackupConfig* archive) {
   if (!HasSettings(command)) return absl::OkStatus();
   ETCDD_ASSIGN_OR_RETURN(const server::Config config, ReadSettings(command));
+  if (archive != nullptr) *archive = config.backup;
   const std::string data_dir = DataDirArgument(command);
   const auto given = [&](const std::string& flag) {
     const CLI::Option* const option = command.get_option_no_throw(flag);

@@ -17,7 +17,8 @@ void AddSettingsFlags(CLI::App& command);
 
 // Reads the files as the service would, and sets the flags of the parsed `command` that were not
 // given. Puts the variables for S3 into this process's environment, so no other thread may run.
-absl::Status ApplySettings(CLI::App& command);
+// `archive` gets the member's own archive, even if a flag names another.
+absl::Status ApplySettings(CLI::App& command, server::BackupConfig* archive = nullptr);
 
 // For a command whose argument `name`, such as DATA-DIR, is a member's data directory. It adds the
 // two flags, which can then stand for that argument. Call ApplySettings when the command runs.
@@ -32,6 +33,9 @@ absl::StatusOr<server::Config> ReadSettings(const CLI::App& command);
 
 // The ETCDCTL_* variables of --env-file, such as an etcdctl.env from `init`. None for a member's.
 absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI::App& command);
+
+// Whether the settings say where their member serves clients, or are known to mean the default.
+bool NamesClientUrls(const CLI::App& command);
 
 // All settings of a member, with its secrets. Without --env-file, this process's ETCD_* variables
 // count. `flags` are more flags of etcdd. Changes the environment as ApplySettings does.

@@ -17,10 +17,10 @@
 #include "server/backup/progress.h"
 #include "server/backup/salvage.h"
 #include "server/base/status_macros.h"
-#include "server/base/text/shell_word.h"
 #include "server/datadir/damage_note.h"
 #include "server/datadir/hidden_files.h"
 #include "server/datadir/own_dir.h"
+#include "server/health/advice.h"
 
 namespace etcdd::utl {
 namespace {
@@ -35,7 +35,6 @@ struct DirFlags {
   std::string dir;
   std::string wal_dir;
   std::string to;
-  bool yes = false;
 };
 
 absl::Status CheckForm(const std::string& form) {
@@ -113,7 +112,7 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
     return absl::NotFoundError(absl::StrCat(flags.dir, ": no such file or directory"));
   }
   if (!error && !std::filesystem::is_directory(kind)) return CheckBackup(flags.dir, form);
-  const server::DataDir dir(flags.dir, flags.wal_dir);
+  const server::DataDir dir = server::FindDataDir(*ThisMachine().fs, flags.dir, flags.wal_dir);
   ETCDD_RETURN_IF_ERROR(server::CheckNoHiddenFiles(*ThisMachine().fs, dir));
   ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine(), dir));
   ETCDD_ASSIGN_OR_RETURN(const auto note, server::ReadDamageNote(*base::NewPosixFileSystem(), dir));
@@ -169,19 +168,6 @@ std::vector<std::string> WarningsOf(const backup::SalvageReport& report) {
   return warnings;
 }
 
-absl::Status ConfirmLoss(const DirFlags& flags, const backup::SalvageReport& report) {
-  if (!report.is_lossy) return absl::OkStatus();
-  std::vector<std::string> steps = {
-      absl::StrCat("Save the data up to revision ", report.revision, " to ", flags.to)};
-  for (const Finding& finding : report.lost) {
-    if (finding.lost.empty() || steps.size() > kPrintedFindingsMax) continue;
-    steps.push_back("Give up " + finding.lost);
-  }
-  const std::vector<std::string> warnings = WarningsOf(report);
-  steps.insert(steps.end(), warnings.begin(), warnings.end());
-  return Confirm(steps, {.yes = flags.yes});
-}
-
 void PrintLoss(const backup::SalvageReport& report) {
   PrintFindings(report.rebuilt);
   if (!report.rebuilt.empty()) std::puts("rebuilt the database from the WAL, which has all writes");
@@ -202,11 +188,10 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   offline.progress = backup::LogProgress(*offline.clock, "saving what is whole", {});
   const auto fs = base::NewPosixFileSystem(server::HoldDataDir(server::DataDir(flags.to)));
   offline.fs = fs.get();
-  const server::DataDir from(flags.dir, flags.wal_dir);
+  const server::DataDir from = server::FindDataDir(*ThisMachine().fs, flags.dir, flags.wal_dir);
   ETCDD_RETURN_IF_ERROR(server::CheckNoHiddenFiles(*fs, from));
-  const auto approve = [&flags](const auto& made) { return ConfirmLoss(flags, made); };
   ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report,
-                         backup::Salvage(offline, from, server::DataDir(flags.to), approve));
+                         backup::Salvage(offline, from, server::DataDir(flags.to)));
   server::WarnIfOwnedByRoot(server::DataDir(flags.to));
   if (form == "json") {
     PrintJson({{"complete", report.lost.empty()},
@@ -229,8 +214,10 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
         "if the other members have a majority, do not use this directory: start the damaged "
         "member, and it repairs itself. Otherwise stop all members first\n");
   }
-  std::printf("start it with: etcdd --data-dir %s%s\n", base::ShellWord(flags.to).c_str(),
-              report.had_others ? " --force-new-cluster (the first time only)" : "");
+  // Its revision may be lower than clients have seen, and the restore bumps that.
+  const std::string advice = Advice(server::Remedy::kExportSnapshot, {.data_dir = flags.to});
+  std::printf("to use it, %s, and restore the cluster from FILE (%s)\n",
+              ForTerminal(advice).c_str(), server::kPageOnRestoring);
   return absl::OkStatus();
 }
 
@@ -260,7 +247,7 @@ void AddRescueCommands(CLI::App& app, const std::string& form, std::function<abs
                      "Data directory of a stopped member; it is not changed");
   salvage.add_option("--wal-dir", flags->wal_dir, "WAL directory, if it is separate");
   salvage.add_option("--to", flags->to, "Data directory to create")->required();
-  salvage.add_flag("--yes", flags->yes, kYesHelp);
+  salvage.add_flag("--yes", kUnusedYesHelp);
   set_work(salvage, Salvage);
 }
 

@@ -28,7 +28,6 @@ using ClusterStub = etcdserverpb::Cluster::Stub;
 struct ResizeFlags {
   std::string members;
   std::string timeout = "2m";
-  Consent consent;
 };
 
 bool IsSame(const etcdserverpb::Member& member, const server::InitialMember& wanted) {
@@ -40,11 +39,10 @@ class Resizer {
  public:
   explicit Resizer(std::vector<server::InitialMember> wanted) : wanted_(std::move(wanted)) {}
 
-  // Plans or makes a change. True: the list fits. InvalidArgument: no other try can help.
+  // Makes a change. True: the list fits. InvalidArgument: no other try can help.
   absl::StatusOr<bool> Step(client::Client& client) {
     ETCDD_RETURN_IF_ERROR(ReadMembers(client));
     ETCDD_RETURN_IF_ERROR(CheckWanted());
-    if (PlanRemovals()) return false;
     const Member* leaving = nullptr;
     for (const Member& member : listed_.members()) {
       if (Stays(member)) continue;
@@ -74,9 +72,6 @@ class Resizer {
         added.message()));
   }
 
-  // Step announces each removal here before a later Step makes it.
-  std::vector<std::string> TakePlan() { return std::exchange(plan_, {}); }
-
   // The client URLs of the voters that stay, as last listed.
   std::vector<std::string> Endpoints() const {
     std::vector<std::string> urls = told_by_learner_;
@@ -92,15 +87,6 @@ class Resizer {
 
   bool Stays(const Member& member) const {
     return std::ranges::any_of(wanted_, [&](const auto& one) { return IsSame(member, one); });
-  }
-
-  bool PlanRemovals() {
-    for (const Member& member : listed_.members()) {
-      if (Stays(member) || !planned_.insert(member.id()).second) continue;
-      plan_.push_back(absl::StrCat("Remove ", member.name(), " (", base::LogId(member.id()),
-                                   "), which cannot come back with its data"));
-    }
-    return !plan_.empty();
   }
 
   bool IsHealthyVoter(const Member& member) const {
@@ -230,8 +216,6 @@ class Resizer {
   etcdserverpb::MemberListResponse listed_;
   uint64_t cluster_id_ = 0;                   // of the first answer
   std::vector<std::string> told_by_learner_;  // client URLs of voters
-  std::vector<std::string> plan_;
-  std::set<uint64_t> planned_;
   std::set<uint64_t> down_;
   std::set<uint64_t> standbys_;
   // These two follow from the first list.
@@ -271,17 +255,12 @@ absl::Status Resize(const ResizeFlags& flags, const Connection& connection) {
     }
   }
   const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
-  ETCDD_ASSIGN_OR_RETURN(auto client, connection.Connect());
+  ETCDD_ASSIGN_OR_RETURN(auto client, connection.Connect(/*changes_data=*/true));
   Resizer resizer(*wanted);
-  absl::Duration end = clock->Monotonic() + *timeout;
+  const absl::Duration end = clock->Monotonic() + *timeout;
   while (true) {
     const absl::StatusOr<bool> fits = resizer.Step(*client);
     if (fits.value_or(false)) break;
-    if (const std::vector<std::string> plan = resizer.TakePlan(); !plan.empty()) {
-      const absl::Duration asked_at = clock->Monotonic();
-      ETCDD_RETURN_IF_ERROR(Confirm(plan, flags.consent));
-      end += clock->Monotonic() - asked_at;
-    }
     if (fits.ok()) continue;
     if (absl::IsInvalidArgument(fits.status()) || absl::IsPermissionDenied(fits.status()) ||
         clock->Monotonic() >= end) {
@@ -309,7 +288,7 @@ void AddResizeCommand(CLI::App& app, std::function<absl::Status()>& run) {
       ->required();
   command.add_option("--timeout", flags->timeout, "How long to retry failed membership changes")
       ->capture_default_str();
-  command.add_flag("--yes", flags->consent.yes, kYesHelp);
+  command.add_flag("--yes", kUnusedYesHelp);
   command.callback([&run, flags, connection = Connection(command)] {
     run = [flags, connection] { return Resize(*flags, connection); };
   });

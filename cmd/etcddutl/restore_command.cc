@@ -1,6 +1,5 @@
 // `etcddutl restore`: chooses safe defaults, and runs the restore of an archive or of a snapshot.
 
-#include <algorithm>
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>
@@ -25,10 +24,8 @@
 #include "mvcc/store/hash_kv.h"
 #include "mvcc/store/record_facts.h"
 #include "server/backup/backup_file.h"
-#include "server/backup/check_dir.h"
-#include "server/backup/replay/restore_member.h"
-#include "server/backup/replay/timeline_order.h"
 #include "server/base/status_macros.h"
+#include "server/health/advice.h"
 
 namespace etcdd::utl {
 namespace {
@@ -49,22 +46,7 @@ struct SnapshotPlan {
   std::vector<std::string> warnings = {};
 };
 
-// After an earlier restore, clients have seen revisions far above the snapshot's. Returns the
-// highest one in the old data and the archive, or 0 if neither can be read.
-int64_t HighestKnownRevision(const RestoreFlags& member, const server::BackupConfig& config) {
-  const auto old =
-      backup::CheckDir(ThisMachine(), server::DataDir(member.DataDirOrDefault(), member.wal_dir));
-  const int64_t highest = old.ok() ? old->revision : 0;
-  if (config.url.empty()) return highest;
-  const auto store = objects::OpenObjectStore(
-      config.url, {.key_file = config.key_file, .retry_time = absl::ZeroDuration()});
-  if (!store.ok()) return highest;
-  const auto catalog = archive::ReadCatalog(**store);
-  return catalog.ok() ? std::max(highest, replay::HighestRevision(*catalog)) : highest;
-}
-
-absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags,
-                                          const server::BackupConfig& config) {
+absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags) {
   const RestoreFlags& member = flags.member;
   ETCDD_ASSIGN_OR_RETURN(
       auto reader, backup::OpenBackup(*ThisMachine().fs, member.path, member.skip_hash_check));
@@ -72,24 +54,22 @@ absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags,
   const bolt::FileView view(std::move(reader));
   ETCDD_ASSIGN_OR_RETURN(const int64_t revision, mvcc::LastRevision(view));
   ETCDD_ASSIGN_OR_RETURN(const mvcc::HashKvResult hashed, mvcc::HashKvOf(view, 0));
-  SnapshotPlan plan{revision, hashed.hash, flags.raise_to.value_or(0)};
-  if (!config.url.empty()) {
+  replay::RevisionSources sources{.restored = revision};
+  SnapshotPlan plan{revision, hashed.hash};
+  ETCDD_ASSIGN_OR_RETURN(plan.raise_to, RevisionOfRestore(flags, sources));
+  if (!flags.own_archive.url.empty()) {
     plan.warnings.emplace_back(
         "the archive will not know that this cluster replaces the old one. Give all members a new "
         "--backup-url before you start them");
   }
-  if (flags.keep_revision || plan.raise_to > revision) return plan;
-  if (flags.raise_to.has_value()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--raise-to must be above the restored revision, ", revision));
-  }
-  const int64_t known = HighestKnownRevision(member, config);
-  ETCDD_ASSIGN_OR_RETURN(plan.raise_to, replay::RaisedRevision(std::max(revision, known)));
-  if (known == 0) {
-    plan.warnings.push_back(
-        absl::StrCat("no stopped member's data and no archive tells the old cluster's revision. If "
-                     "it has reached ",
-                     plan.raise_to, ", as after an earlier restore, give a higher --raise-to"));
+  // A cluster that has never taken a write has revision 1, and tells nothing.
+  if (!flags.keep_revision && !flags.raise_to && sources.on_disk <= 1 && sources.archived <= 1) {
+    plan.warnings.push_back(absl::StrCat(
+        "no stopped member's data and no archive tells the old cluster's revision. If "
+        "it has reached ",
+        plan.raise_to,
+        ", as after an earlier restore, give a higher --raise-to. If you cannot tell, ",
+        server::kRestartClients));
   }
   return plan;
 }
@@ -100,10 +80,8 @@ void PrintRestoreWarnings(const std::vector<std::string>& warnings) {
   }
 }
 
-// `config` names the member's archive, if it has one.
-absl::Status RestoreSnapshotFile(const BackupFlags& flags, const server::BackupConfig& config,
-                                 bool is_json) {
-  ETCDD_ASSIGN_OR_RETURN(const SnapshotPlan plan, PlanSnapshot(flags, config));
+absl::Status RestoreSnapshotFile(const BackupFlags& flags, bool is_json) {
+  ETCDD_ASSIGN_OR_RETURN(const SnapshotPlan plan, PlanSnapshot(flags));
   PrintRestoreWarnings(plan.warnings);
   const RestoreFlags& member = flags.member;
   ChosenMembers members;
@@ -151,7 +129,7 @@ absl::Status RunRestore(CLI::App& command, BackupFlags& flags, const std::string
   RestoreFlags& member = flags.member;
   member.is_list_from_settings = TakesListFromSettings(command);
   member.is_for_service = HasSettings(command);
-  ETCDD_RETURN_IF_ERROR(ApplySettings(command));
+  ETCDD_RETURN_IF_ERROR(ApplySettings(command, &flags.own_archive));
   if (member.path.empty()) {
     return absl::FailedPreconditionError(
         "BACKUP is required: give a snapshot file, an archive's URL, or an --env-file or "
@@ -165,9 +143,7 @@ absl::Status RunRestore(CLI::App& command, BackupFlags& flags, const std::string
     return absl::InvalidArgumentError(absl::StrCat(
         flag, " needs an archive, and ", ForTerminal(member.path), " is no URL or directory"));
   }
-  if (!HasSettings(command)) return RestoreSnapshotFile(flags, {}, is_json);
-  ETCDD_ASSIGN_OR_RETURN(const server::Config config, ReadSettings(command));
-  return RestoreSnapshotFile(flags, config.backup, is_json);
+  return RestoreSnapshotFile(flags, is_json);
 }
 
 }  // namespace
@@ -175,7 +151,7 @@ absl::Status RunRestore(CLI::App& command, BackupFlags& flags, const std::string
 void AddRestoreCommand(CLI::App& app, const std::string& form, std::function<absl::Status()>& run) {
   const auto flags = std::make_shared<BackupFlags>();
   flags->member.set_aside_old_data = true;
-  flags->member.consent.scripts_need_yes = true;
+  flags->member.asks = true;
   CLI::App& command = *app.add_subcommand(
       "restore", "Restore the members of a stopped cluster from an archive or a snapshot file");
   command.footer(kRestoreExamples);

@@ -14,11 +14,13 @@
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/check_dir.h"
 #include "server/backup/data_dir_draft.h"
+#include "server/backup/replay/next_revision.h"
 #include "server/base/disk/directories.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/datadir/own_dir.h"
 #include "server/datadir/set_aside.h"
+#include "server/health/advice.h"
 #include "wal/wal.h"
 
 namespace etcdd::utl {
@@ -96,15 +98,19 @@ absl::Status ApproveRestore(const std::string& state, const std::string& revisio
     return absl::OkStatus();
   }
   if (!replaces) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(CheckIsStopped(target));
-  return Confirm(steps, flags.consent);
+  // This spares the operator a question about a running member.
+  if (absl::IsFailedPrecondition(backup::LockUnused(fs, target).status())) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("another process uses ", target.root(), " or its WAL: stop the member first"));
+  }
+  return Confirm(steps, flags.yes || !flags.asks);
 }
 
-absl::Status CheckIsStopped(const server::DataDir& dir) {
-  const auto lock = backup::LockUnused(*ThisMachine().fs, dir);
-  if (!absl::IsFailedPrecondition(lock.status())) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat("another process uses ", dir.root(), " or its WAL: stop the member first"));
+int64_t HighestOldRevision(const RestoreFlags& flags) {
+  replay::ReplayOptions place;
+  place.fs = ThisMachine().fs;
+  return replay::HighestRevisionOnDisk(place,
+                                       server::DataDir(flags.DataDirOrDefault(), flags.wal_dir));
 }
 
 absl::StatusOr<std::string> RestoreInto(
@@ -161,6 +167,8 @@ std::string RestoreResult::Text(const RestoreFlags& flags) const {
     absl::StrAppend(&text, "the revision is raised to ", raise_to, " and marked compacted\n");
   }
   if (!file.empty()) return text;
+  if (raise_to == 0)
+    absl::StrAppend(&text, "the revision is kept, so ", server::kRestartClients, "\n");
   if (!aside.empty()) absl::StrAppend(&text, "the old data is in ", ForTerminal(aside), "\n");
   if (flags.is_for_service) {
     absl::StrAppend(&text, "the members are ", ForTerminal(members.list), "\n");

@@ -18,12 +18,13 @@ namespace etcdd::utl {
 // The step of a plan that says what becomes of the revision. 0: it is kept.
 std::string RaiseStep(int64_t raise_to);
 
-// Asks before `state`, such as "revision 5 of backup.db", replaces data. A dry run prints the plan.
+// `restore` asks before `state`, such as "revision 5 of backup.db", replaces data. A dry run prints
+// the plan.
 absl::Status ApproveRestore(const std::string& state, const std::string& revision_step,
                             const RestoreFlags& flags);
 
-// Spares the operator a question about a running member. It keeps no lock.
-absl::Status CheckIsStopped(const server::DataDir& dir);
+// The highest revision in the data that the restore replaces, and in what is set aside there.
+int64_t HighestOldRevision(const RestoreFlags& flags);
 
 // Has `make` make the member that `flags` name, in the free directory that it is given. Returns
 // where old data was set aside; empty: there was none.

@@ -8,7 +8,6 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/member_settings.h"
-#include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/status_macros.h"
@@ -20,7 +19,7 @@
 namespace etcdd::utl {
 namespace {
 
-absl::Status SetAsideFiles(const server::DataDir& dir, const Consent& consent) {
+absl::Status SetAsideFiles(const server::DataDir& dir) {
   if (dir.root().empty()) {
     return absl::InvalidArgumentError("give --data-dir, --env-file or --config-file");
   }
@@ -38,10 +37,6 @@ absl::Status SetAsideFiles(const server::DataDir& dir, const Consent& consent) {
     return absl::FailedPreconditionError(ForTerminal(absl::StrCat(
         "this member's WAL is in ", owner->place.wal_dir, ". Give that as --wal-dir")));
   }
-  ETCDD_RETURN_IF_ERROR(CheckIsStopped(dir));
-  ETCDD_RETURN_IF_ERROR(Confirm({"Move the data in " + dir.root() + " to member.replaced.N",
-                                 "Leave the member without data at its next start"},
-                                consent));
   ETCDD_ASSIGN_OR_RETURN(const std::string aside, server::SetAsideMember(*fs, dir));
   const std::string result =
       aside.empty() ? dir.root() + " is empty already" : "the old data is in " + aside;
@@ -55,7 +50,6 @@ void AddSetAsideCommand(CLI::App& app, std::function<absl::Status()>& run) {
   struct SetAsideFlags {
     std::string data_dir;
     std::string wal_dir;
-    Consent consent;
   };
   CLI::App& command = *app.add_subcommand(
       "set-aside", "Move a stopped member's files out of the way, so that it starts without data");
@@ -63,11 +57,11 @@ void AddSetAsideCommand(CLI::App& app, std::function<absl::Status()>& run) {
   AddSettingsFlags(command);
   command.add_option("--data-dir", flags->data_dir, "Data directory");
   command.add_option("--wal-dir", flags->wal_dir, "WAL directory, if the member has its own");
-  command.add_flag("--yes", flags->consent.yes, kYesHelp);
+  command.add_flag("--yes", kUnusedYesHelp);
   command.callback([&run, &command, flags] {
     run = [&command, flags]() -> absl::Status {
       ETCDD_RETURN_IF_ERROR(ApplySettings(command));
-      return SetAsideFiles(server::DataDir(flags->data_dir, flags->wal_dir), flags->consent);
+      return SetAsideFiles(server::DataDir(flags->data_dir, flags->wal_dir));
     };
   });
 }

@@ -10,10 +10,10 @@
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/base/text/shell_word.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
 #include "server/datadir/owner.h"
+#include "server/health/advice.h"
 #include "server/start/bootstrap.h"
 #include "wal/synced_end.h"
 #include "wal/wal.h"
@@ -84,9 +84,9 @@ absl::StatusOr<Source> OpenMember(const backup::Offline& offline, const server::
     }
     return absl::FailedPreconditionError(absl::StrCat(
         "the member in ", dir.root(), " was not stopped in order: its log goes to index ",
-        last_index, ", its database to ", contained, ". `etcddutl snapshot export ",
-        base::ShellWord(dir.root()), has_wal ? " FILE" : " FILE --wal-dir WAL-DIR",
-        "` writes a snapshot file with both",
+        last_index, ", its database to ", contained, ". For a snapshot file with both, ",
+        Advice(server::Remedy::kExportSnapshot,
+               {.data_dir = dir.root(), .wal_dir = has_wal ? "" : "WAL-DIR"}),
         has_wal ? "" : ". If the WAL is lost, use `etcddutl salvage`"));
   }
   auto view = backend->NewView();
@@ -108,7 +108,7 @@ backup::Offline ThisMachine() {
 
 absl::StatusOr<Source> OpenSource(const backup::Offline& offline, const std::string& path,
                                   const char* if_running) {
-  const server::DataDir dir(path);
+  const server::DataDir dir = server::FindDataDir(*offline.fs, path);
   if (offline.fs->Exists(dir.VersionFile())) return OpenMember(offline, dir, if_running, "");
   const std::string file = offline.fs->Exists(dir.EtcdDbFile()) ? dir.EtcdDbFile() : path;
   ETCDD_ASSIGN_OR_RETURN(auto opened, backup::OpenDatabaseFile(*offline.fs, file));
@@ -121,7 +121,7 @@ absl::StatusOr<Source> OpenSource(const backup::Offline& offline, const std::str
 absl::StatusOr<Source> OpenSourceWithWal(const backup::Offline& offline, const std::string& path,
                                          const std::string& wal_dir,
                                          const std::string& scratch_beside) {
-  const server::DataDir dir(path, wal_dir);
+  const server::DataDir dir = server::FindDataDir(*offline.fs, path, wal_dir);
   if (!offline.fs->Exists(dir.VersionFile())) return OpenSource(offline, path);
   return OpenMember(offline, dir, kSaveFromRunningMember, scratch_beside);
 }

@@ -17,6 +17,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/datadir/own_dir.h"
+#include "server/health/advice.h"
 
 namespace etcdd::utl {
 namespace {
@@ -49,6 +50,11 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
       flags.path,
       flags.mark_compacted ? "Bump the revision, and drop the history before it" : RaiseStep(0),
       flags));
+  // As with etcdutl, the operator chooses the bump.
+  if (flags.bump_revision <= static_cast<uint64_t>(HighestOldRevision(flags))) {
+    ETCDD_LOG(kWarn, "the restored cluster may use revisions that clients have seen",
+              {{"remedy", server::kRestartClients}, {"see", server::kPageOnRestoring}});
+  }
   ETCDD_ASSIGN_OR_RETURN(const std::string aside,
                          RestoreFileInto(flags, options, Telling("restoring snapshot").progress));
   for (const std::string& warning : members.warnings) {

@@ -22,6 +22,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/base/threads/pausable_work.h"
+#include "server/health/advice.h"
 #include "server/membership/peer_identity.h"
 #include "server/metrics/server_metrics.h"
 
@@ -75,11 +76,7 @@ void LogRaised(const Alarm& alarm, const Quota& quota) {
              from,
              {"db-size-bytes", quota.used_bytes()},
              {"quota-size-bytes", quota.limit_bytes()},
-             {"remedy",
-              "delete keys, then run `etcdctl compact REVISION` and `etcdctl defrag --cluster`; or "
-              "raise --quota-backend-bytes; or add memory, if that member logs that it has none "
-              "for new keys. If the alarm stays after that, run `etcdctl alarm disarm`. If that "
-              "member logs that its disk is full, free disk space"}});
+             {"remedy", std::string("see ") + server::kPageOnFullDatabase}});
 }
 
 }  // namespace

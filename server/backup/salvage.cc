@@ -78,12 +78,11 @@ class Salvager {
       : offline_(offline), fs_(*offline.fs), from_(from), to_(to) {}
 
   // Aborted: the database was to be rebuilt, but the WAL is not its whole history.
-  absl::StatusOr<SalvageReport> Run(bool may_rebuild, const ApproveSalvage& approve) {
+  absl::StatusOr<SalvageReport> Run(bool may_rebuild) {
     ETCDD_RETURN_IF_ERROR(Look(may_rebuild));
     ETCDD_RETURN_IF_ERROR(CheckSpace());
     ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(fs_, to_));
     absl::Status status = Fill(draft);
-    if (status.ok() && approve) status = approve(report_);
     if (status.ok()) status = WriteNotes(draft.dir());
     if (status.ok()) status = draft.Publish();
     if (!status.ok()) {
@@ -469,12 +468,12 @@ class Salvager {
 }  // namespace
 
 absl::StatusOr<SalvageReport> Salvage(const Offline& offline, const DataDir& from,
-                                      const DataDir& to, const ApproveSalvage& approve) {
+                                      const DataDir& to) {
   ETCDD_RETURN_IF_ERROR(CheckFree(*offline.fs, "to", to));
   ETCDD_ASSIGN_OR_RETURN(const auto lock, LockUnused(*offline.fs, from));
-  auto report = Salvager(offline, from, to).Run(/*may_rebuild=*/true, approve);
+  auto report = Salvager(offline, from, to).Run(/*may_rebuild=*/true);
   if (report.status() != OtherHistory()) return report;
-  return Salvager(offline, from, to).Run(/*may_rebuild=*/false, approve);
+  return Salvager(offline, from, to).Run(/*may_rebuild=*/false);
 }
 
 }  // namespace etcdd::backup

@@ -10,7 +10,6 @@
 // No member may run on either directory. Blocks, and reads the data several times.
 
 #include <cstdint>
-#include <functional>
 #include <set>
 #include <string>
 #include <vector>
@@ -41,13 +40,9 @@ struct SalvageReport {
   std::vector<std::string> removed_users;
 };
 
-// Sees the report before `to` becomes usable. An error removes the new files.
-using ApproveSalvage = std::function<absl::Status(const SalvageReport&)>;
-
 // `to` must be absent or empty. As with Restore, no member can start from it until it is complete.
 // FailedPrecondition: a directory is in use. ResourceExhausted: there is too little disk space.
 absl::StatusOr<SalvageReport> Salvage(const Offline& offline, const server::DataDir& from,
-                                      const server::DataDir& to,
-                                      const ApproveSalvage& approve = nullptr);
+                                      const server::DataDir& to);
 
 }  // namespace etcdd::backup

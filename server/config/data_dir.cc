@@ -96,7 +96,13 @@ DataDir::DataDir(std::string root, std::string dedicated_wal_dir)
     : root_(base::WithoutLastSlashes(std::move(root))),
       dedicated_wal_dir_(std::move(dedicated_wal_dir)) {}
 
-std::string DataDir::MemberDir() const { return JoinPath(root_, "member"); }
+DataDir FindDataDir(base::FileSystem& fs, const std::string& path, std::string dedicated_wal_dir) {
+  DataDir dir(path, std::move(dedicated_wal_dir));
+  dir.is_set_aside_ = !fs.Exists(dir.MemberDir()) && fs.Exists(JoinPath(path, kVersionFileName));
+  return dir;
+}
+
+std::string DataDir::MemberDir() const { return is_set_aside_ ? root_ : JoinPath(root_, "member"); }
 std::string DataDir::WalDir() const {
   return dedicated_wal_dir_.empty() ? JoinPath(MemberDir(), "wal") : dedicated_wal_dir_;
 }
@@ -112,9 +118,9 @@ std::string DataDir::EtcdDbFile() const { return JoinPath(SnapDir(), "db"); }
 absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataDir& dir) {
   if (fs.Exists(UnfinishedMarkPath(dir))) {
     return absl::FailedPreconditionError(absl::StrCat(
-        "a restore, import or salvage into ", dir.root(), " has not finished. Run it again. If ",
-        "you have put a member's files there since, run `rm ", UnfinishedMarkPath(dir),
-        "`. The same holds for `etcddutl set-aside`"));
+        "a restore, import or salvage into ", dir.root(), " has not finished. Run it again, or ",
+        "set-aside if that was interrupted. If you have put a member's files there since, delete ",
+        UnfinishedMarkPath(dir)));
   }
   DataDirFindings findings;
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(fs, dir.root()));
@@ -125,7 +131,7 @@ absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataD
     if (name.starts_with(kUnusedMemberPrefix)) continue;
     findings.unknown_names.push_back(name);
   }
-  const bool member = absl::c_linear_search(names, "member");
+  const bool member = absl::c_linear_search(names, "member") || dir.MemberDir() == dir.root();
   if (absl::c_linear_search(names, "proxy")) {
     findings.kind = member ? DataDirKind::kMemberAndProxy : DataDirKind::kProxy;
     return findings;

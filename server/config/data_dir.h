@@ -48,9 +48,17 @@ class DataDir {
   std::string EtcdDbFile() const;
 
  private:
+  friend DataDir FindDataDir(base::FileSystem&, const std::string&, std::string);
+
   std::string root_;
   std::string dedicated_wal_dir_;
+  bool is_set_aside_ = false;  // the root has the layout of `member`
 };
+
+// For a tool that reads `path`: a data directory, or one that was set aside, such as
+// member.replaced.1.
+DataDir FindDataDir(base::FileSystem& fs, const std::string& path,
+                    std::string dedicated_wal_dir = "");
 
 
 // The empty file that says that etcddutl has made this data directory, and that no member has

@@ -22,6 +22,9 @@ inline constexpr char kLockFileName[] = "etcdd.lock";
 inline constexpr char kDirectoryIdName[] = "etcdd.id";
 // How far a repair has come, until the member votes again; or that the member was removed.
 inline constexpr char kDamageNoteName[] = "etcdd.damaged";
+// `member` was deleted beside data that is set aside, so a restore script for etcd has failed.
+// Until the member has a WAL or that data is gone, it joins a cluster but founds none.
+inline constexpr char kBlockedRestoreName[] = "etcdd.blocked-restore";
 // Which etcd release's rules apply in a mixed cluster.
 inline constexpr char kEtcdClusterName[] = "etcd-cluster";
 // Up to which entry etcd wrote the WAL, after an in-place migration.

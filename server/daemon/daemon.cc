@@ -52,6 +52,7 @@
 #include "server/daemon/upkeep.h"
 #include "server/datadir/own_dir.h"
 #include "server/discovery/discovery.h"
+#include "server/health/remedies.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/repair.h"
@@ -159,8 +160,8 @@ class Daemon {
     if (config_.memory_lock) ETCDD_RETURN_IF_ERROR(LockMemory());
     ETCDD_RETURN_IF_ERROR(backup_.Open());
     ETCDD_RETURN_IF_ERROR(backup::FinishTakeOver(*fs_, dir_));
-    if (config_.initial_cluster_state == "new") {
-      ETCDD_RETURN_IF_ERROR(backup::CheckNoRestoreWasBlocked(*fs_, dir_));
+    if (config_.initial_cluster_state != "existing" && !config_.backup.restores_if_empty) {
+      ETCDD_RETURN_IF_ERROR(backup::CheckNoRestoreWasBlocked(*fs_, dir_, config_.IsAuto()));
     }
     ShareHeapWith(*background_);  // it loads images; this thread becomes the loop's
     ETCDD_RETURN_IF_ERROR(run_.emplace(&config_, PartsOfRun()).Open());
@@ -279,7 +280,7 @@ class Daemon {
                                    backup_.CheckAgain();
                                    dials_.CheckAgain();
                                  },
-                                 [this](ConditionList* all) { AddWalRemedies(dir_, all); }});
+                                 [this](ConditionList* all) { AddSteps(SetupOf(config_), all); }});
     AddFeatureGauges(config_.features, &metrics_);
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(server_, &metrics_);

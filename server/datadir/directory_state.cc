@@ -12,6 +12,8 @@
 #include "server/datadir/directory_id.h"
 #include "server/datadir/hidden_files.h"
 #include "server/datadir/lost_disk.h"
+#include "server/datadir/set_aside.h"
+#include "server/health/advice.h"
 #include "server/start/damage.h"
 #include "wal/wal.h"
 
@@ -102,9 +104,9 @@ absl::Status ReadFailoverState(base::FileSystem& fs, const DataDir& dir, Directo
   ETCDD_ASSIGN_OR_RETURN(const LogFacts log, ReadLogFacts(fs, dir));
   if (!record.ok() && log.others.empty()) {
     return absl::FailedPreconditionError(absl::StrCat(
-        record.status().message(), ", so a failover may be unfinished. Run `rm ",
-        FailoverRecordPath(dir),
-        "`. If this member has not served since its failover, run `etcddutl failover` again"));
+        record.status().message(), ", so a failover may be unfinished. Delete ",
+        FailoverRecordPath(dir), ". If this member has not served since, repeat its failover (",
+        kPageOnQuorumLoss, ")"));
   }
   state->has_stale_failover = !record.ok() || !(*record)->IsInEffect(log);
   if (!state->has_stale_failover) state->failover = *std::move(record);
@@ -143,6 +145,9 @@ std::string FindOtherData(base::FileSystem& fs, const DataDir& dir, const Direct
   std::vector<std::string> paths;
   for (const std::string& name : state.unknown_names) {
     paths.push_back(DataDir(base::JoinPath(dir.root(), name)).MemberDir());
+  }
+  if (fs.Exists(BlockedRestorePath(dir))) {
+    for (const std::string& path : SetAsideDirs(fs, dir)) paths.push_back(path);
   }
   if (!dir.root().ends_with('.')) paths.push_back(DataDir(ParentOf(dir.root())).MemberDir());
   for (const std::string& path : paths) {

@@ -112,9 +112,7 @@ absl::Status CheckLogPlace(Host& host, const DataDir& dir, const Owner& owner) {
   if (same || last.data_dir.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(
       absl::StrCat("This may be an old log: it is in ", DescribeLogPlace(here),
-                   ", but the member last had it in ", DescribeLogPlace(last),
-                   ". Correct --wal-dir or mount the disk, and start the member again. ",
-                   "If you have moved the log, run `rm ", OwnerPath(dir), "` first"));
+                   ", but the member last had it in ", DescribeLogPlace(last)));
 }
 
 std::string OwnerPath(const DataDir& dir) { return base::JoinPath(dir.SnapDir(), kOwnerFileName); }

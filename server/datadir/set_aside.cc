@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <memory>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
@@ -100,6 +101,20 @@ absl::StatusOr<std::vector<std::string>> WalFileNames(base::FileSystem& fs, cons
   return names;
 }
 
+std::vector<std::string> SetAsideDirs(base::FileSystem& fs, const DataDir& dir) {
+  std::vector<std::string> paths;
+  for (const std::string& parent :
+       std::set{dir.root(), dir.MemberDir(), dir.SnapDir(), BackendHome(fs, dir.SnapDir())}) {
+    for (const std::string& name : fs.List(parent).value_or(std::vector<std::string>())) {
+      if (name == kKeptMemberName || name == kRemovedMemberName || name == kReplacedDraftName ||
+          name.starts_with(kReplacedMemberPrefix) || name.starts_with(kUnusedMemberPrefix)) {
+        paths.push_back(JoinPath(parent, name));
+      }
+    }
+  }
+  return paths;
+}
+
 absl::Status MoveMemberFiles(base::FileSystem& fs, const DataDir& dir, const std::string& aside) {
   // The moves below skip only such names.
   ETCDD_CHECK(aside.substr(aside.rfind('/') + 1).starts_with("member."));
@@ -123,7 +138,9 @@ absl::Status MoveMemberFiles(base::FileSystem& fs, const DataDir& dir, const std
 absl::Status SetAsideUnusedCluster(base::FileSystem& fs, const DataDir& dir) {
   std::string aside;
   for (int number = 1; aside.empty() || fs.Exists(aside); ++number) {
-    aside = AsideDir(fs, dir, absl::StrCat(kUnusedMemberPrefix, number));
+    const std::string name = absl::StrCat(kUnusedMemberPrefix, number);
+    aside = AsideDir(fs, dir, name);
+    if (aside == JoinPath(dir.root(), name)) aside = JoinPath(dir.MemberDir(), name);
   }
   ETCDD_RETURN_IF_ERROR(MoveFiles(fs, dir.MemberDir(), aside,
                                   [](const std::string& name) { return name == kEtcdLogEndName; }));

@@ -1,5 +1,11 @@
 etcdd_library(
+  NAME etcdd_advice
+  SOURCES advice.cc
+  HEADERS advice.h
+  DEPENDS absl::strings etcdd_base etcdd_config)
+
+etcdd_library(
   NAME etcdd_health
   SOURCES condition_texts.cc diagnosis.cc answers.cc facts.cc summary.cc remedies.cc
   HEADERS condition_texts.h diagnosis.h answers.h facts.h summary.h remedies.h
-  DEPENDS absl::strings absl::time etcdd_base etcdd_proto)
+  DEPENDS absl::strings absl::time etcdd_advice etcdd_base etcdd_proto)

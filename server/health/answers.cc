@@ -101,7 +101,8 @@ v1::Answer AnswerRestore(const v1::OverviewResponse& overview, const v1::BackupV
   for (const v1::MemberOverview& member : overview.members()) {
     const v1::Vitals& vitals = member.vitals();
     if (vitals.backup().is_on_own_disk()) {
-      return No("the archive is on the same disk as the data of " + NameIn(overview, member.id()));
+      return No("the archive is on the same disk as the data of " + NameIn(overview, member.id()) +
+                (overview.members_size() == 1 ? ", or elsewhere on its machine" : ""));
     }
     if (vitals.backup().proof_has_failed()) return NotChecked("see backup_damaged");
     reporting += vitals.version().empty() ? 0 : 1;

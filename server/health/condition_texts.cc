@@ -44,22 +44,21 @@ absl::Span<const ConditionText> ConditionTexts() {
        "delete keys and compact. The alarm then ends by itself; if it stays, run `etcdctl alarm "
        "disarm` (docs/operations.md, \"A full database\")."},
       {"two_clusters", kCritical, "Two clusters run, so clients may see different data.",
-       "Check --endpoints. Stop all members of the wrong cluster with `systemctl stop etcdd`. On "
-       "each of them, run `etcddutl set-aside --env-file /etc/default/etcdd`. That keeps its data, "
-       "which may hold writes that the other cluster lacks. With auto membership, `systemctl start "
-       "etcdd` then joins the other cluster; otherwise see docs/membership.md."},
+       "Check --endpoints. Stop all members of the wrong cluster, and replace them. Keep their "
+       "data, "
+       "which may hold writes that the other cluster lacks (docs/troubleshooting.md, \"Two "
+       "clusters run\")."},
       {"other_cluster", kCritical,
        "The member is alone in its cluster, and a member of its --initial-cluster runs in another.",
-       "Correct --initial-cluster if it is wrong. If the member's data is left over, stop it and "
-       "move its data directory away. Keep that: it may hold writes that the cluster lacks."},
+       "Correct --initial-cluster if it is wrong. If the member's data is left over, keep that "
+       "data "
+       "and replace the member (docs/membership.md, \"Replace a member\")."},
       {"standby_corrupt", kWarning,
        "The standby holds other data than the voters, so it refuses requests.",
-       "Do not fail over to it. Stop it, move its data directory away, and start it again."},
+       "Do not fail over to it. Replace it (docs/membership.md, \"Replace a member\")."},
       {"member_unreachable", kWarning, "The member does not answer.",
-       "Start it with `systemctl start --no-block etcdd` on its machine, or check its network. If "
-       "it waits, do what the detail says. If its data is lost, the others need a quorum to "
-       "replace it. With auto membership, the start is enough for that, also on a new machine with "
-       "the same address and settings; otherwise see docs/membership.md."},
+       "Check its network, and start it if it has its data. If it waits, do what the detail says. "
+       "If its data is lost, replace it (docs/membership.md, \"Replace a member\")."},
       {"endpoint_unreachable", kWarning, "An endpoint does not serve clients.",
        "If its member waits, its /readyz tells why. Otherwise check its member, its network and "
        "its certificate, or remove it from --endpoints."},
@@ -76,13 +75,8 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"no_quorum", kCritical,
        "Too few voters answer: the cluster is down, or this member is cut off.",
        "Bring the others back; that loses no write. A member that says it is empty has lost its "
-       "data, and cannot help. If they are lost for good, make sure that they "
-       "stay stopped. Then run these on one surviving member or standby: `systemctl stop etcdd`, "
-       "and `etcddutl failover --env-file /etc/default/etcdd --dry-run`. If that names another "
-       "member with more writes, use that one. Otherwise run `etcddutl failover --env-file "
-       "/etc/default/etcdd`, and `systemctl start etcdd`. The member is then the only voter, and "
-       "lacks the writes that only the others had. With auto membership, they join it when they "
-       "start without data (docs/membership.md; for a standby, docs/sites.md)."},
+       "data, and cannot help. If they are lost for good, keep them stopped, and fail over to one "
+       "surviving member or standby (docs/membership.md, \"When the majority is lost\")."},
       {"no_leader", kCritical,
        "The member has no leader, so its writes and linearizable reads fail.",
        "Fix the conditions above. Without any, an election takes a few seconds."},
@@ -106,7 +100,7 @@ absl::Span<const ConditionText> ConditionTexts() {
        "The member has crashed or was killed several times in the last hour.",
        "On its machine, find the cause with `journalctl -u etcdd -p warning`. If the OOM killer "
        "has ended it, give it more memory (docs/memory.md). The warning ends within an hour, or "
-       "with `systemctl restart etcdd`."},
+       "with a restart."},
       {"puts_slowed", kWarning,
        "Clients make garbage faster than the database removes it, so the member slows puts.",
        "Write less, or give the member a faster or larger disk, or raise --quota-backend-bytes."},
@@ -172,8 +166,7 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Give all members the same, and restart them one at a time."},
       {"standby_votes", kWarning, "The member has --standby, but it is a voter.",
        "After a failover or a promotion, remove the flag, unless you will fail back. To make it a "
-       "standby, wait until three other voters are ready, then start it with the flag and an empty "
-       "data directory (docs/sites.md)."},
+       "standby, wait until three other voters are ready, then replace it (docs/sites.md)."},
       {"cannot_rejoin", kWarning, "The member would not come back after the loss of its disk.",
        "Correct the flags that the detail names, and restart those members one at a time "
        "(docs/auto-membership.md)."},

@@ -95,6 +95,7 @@ class Diagnosis {
     };
     for (v1::Condition each : vitals.conditions()) {
       if (is_part_of_full(each)) continue;
+      if (IsKind(each, kRequestsTimeOut) && vitals.disk_is_full()) continue;  // that is the cause
       if (IsKind(each, kCrashesRepeat) && CountCrashes() < kClusterCrashesMin) continue;
       // The voters go on without a standby, which is then not ready.
       if (vitals.is_standby() && (each.name() == "no_leader" || each.name() == "disk_stalled" ||

@@ -154,6 +154,28 @@ void CompleteRemedies(v1::OverviewResponse* overview) {
   }
 }
 
+void AddSteps(const Setup& reporter, ConditionList* conditions) {
+  using enum base::ConditionKind;
+  // The steps are for another member, so they name nothing of the reporter's own.
+  const Setup any{.is_auto = true, .lists_others = true, .is_service = reporter.is_service};
+  const bool joins_by_itself = reporter.is_service && reporter.is_auto && reporter.lists_others;
+  for (v1::Condition& each : *conditions) {
+    const auto add = [&](const char* where, Remedy remedy) {
+      absl::StrAppend(each.mutable_remedy(), " ", where, ", ", Advice(remedy, any), ".");
+    };
+    if (absl::StrContains(each.remedy(), '`')) continue;
+    if (IsKind(each, kNoQuorum)) add("On that member's machine", Remedy::kFailOver);
+    if (!joins_by_itself) continue;
+    if (IsKind(each, kMemberUnreachable)) {
+      add("With or without its data, on its machine", Remedy::kStartMember);
+    }
+    if (IsKind(each, kTwoClusters) || IsKind(each, kOtherCluster) ||
+        IsKind(each, kStandbyCorrupt)) {
+      add("On the machine of each member that you replace", Remedy::kJoinAgain);
+    }
+  }
+}
+
 std::string FirewallRemedy(const v1::OverviewResponse& overview, uint64_t member_id) {
   PeerAddress target;
   std::set<std::string> sources;

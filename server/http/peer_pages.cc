@@ -44,8 +44,7 @@ constexpr size_t kRequestBytesMax = 64 << 10;
 // etcdd 6f185a9 names neither its cluster nor its id, so it may be a copy or a removed member. It
 // writes this text into its log.
 constexpr char kAskerIsTooOld[] =
-    "this release of etcdd cannot prove which member it is. Upgrade it, and it repairs itself; or "
-    "replace it with `etcdctl member remove` and `etcdctl member add`";
+    "this release of etcdd cannot prove which member it is. Upgrade it, and it repairs itself";
 
 net::Http1Response Ok(const char* type, std::string body) {
   net::Http1Response response;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/datadir/failover_record.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/lifecycle/start_decision.h"
 #include "server/member/local_member.h"
@@ -28,7 +29,9 @@ bool IsOnlyVoter(const membership::Cluster& cluster) {
 void LeftoverWatch::Start() {
   WatchOtherData();
   if (config_.initial_cluster.size() > 1) WatchPeers();
-  if (config_.standby && !server_->is_learner()) DialFormerVoters();
+  const bool has_failed_over =
+      parts_.host->fs().Exists(FailoverRecordPath(DataDir(config_.data_dir)));
+  if ((has_failed_over || config_.standby) && !server_->is_learner()) DialFormerVoters();
 }
 
 void LeftoverWatch::Report(base::Conditions* out) const {

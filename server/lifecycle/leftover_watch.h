@@ -3,7 +3,7 @@
 // Guards a running member against what an earlier installation or cluster has left:
 // - It reports a second data directory in or above the member's own.
 // - It notices if the member is the only voter while its peers run in another cluster.
-// - After a standby's failover, it keeps the former voters from founding a new cluster.
+// - After a failover, it keeps the former voters from founding a new cluster.
 //
 // Confined to the loop.
 
@@ -39,7 +39,7 @@ class LeftoverWatch {
   void WatchPeers();
   void OnSurvey(Survey peers);
   // Keeps contacting the peers of --initial-cluster that are no longer members. Their own lists may
-  // lack this standby. If they return with empty disks, only these requests tell them not to found
+  // lack this member. If they return with empty disks, only these requests tell them not to found
   // a cluster.
   void DialFormerVoters();
 

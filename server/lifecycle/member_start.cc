@@ -18,6 +18,7 @@
 #include "server/datadir/directory_id.h"
 #include "server/datadir/member_log.h"
 #include "server/datadir/set_aside.h"
+#include "server/health/advice.h"
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/old_files.h"
 #include "server/lifecycle/repair/twin_check.h"
@@ -298,9 +299,10 @@ absl::Status MemberStart::CheckNoTwin() {
   // The member that these files belong to may be down now, and come back beside its copy.
   for (const membership::Member& other : OtherMembers(config_)) {
     if (!config_.IsAuto() || !other.HasAnyOf(self.peer_urls)) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        config_.data_dir, " holds the files of ", other.name, ", not of ", config_.name,
-        ". Mount the right disk. If this is a copy, empty the directory"));
+    return absl::FailedPreconditionError(
+        absl::StrCat(config_.data_dir, " holds the files of ", other.name, ", not of ",
+                     config_.name, ". Mount the right disk. If this is a copy, ",
+                     Advice(Remedy::kJoinAgain, SetupOf(config_))));
   }
   if (own != stored.urls.end() && stored.urls.size() == 1) self.peer_urls.clear();
   return server::CheckNoTwin(host_, config_, self);
@@ -346,7 +348,8 @@ absl::Status MemberStart::IgnoreForceFlag(const absl::Status& reason) {
   facts_.obeys_force_flag = false;
   if (facts_.directory.log == DirectoryState::Log::kPresent)
     ETCDD_RETURN_IF_ERROR(RecordForceFlag());
-  ETCDD_LOG(kWarn, "ignored --force-new-cluster; remove the flag", {base::LogField(reason)});
+  ETCDD_LOG(kWarn, "ignored --force-new-cluster; remove the flag",
+            {base::LogField(reason), {"see", kPageOnRefusedFailover}});
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
   facts_.peers.reset();  // the plan has taken its time
   host_.RefuseWith(membership::Activity::kUntold, "this member is starting");
@@ -471,7 +474,8 @@ absl::StatusOr<Bootstrapped> MemberStart::OpenLog(StartAction action) {
         SaveToldBootstrapId(fs_, dir_, join->cluster_id, join->member_id, join->bootstrap_id));
   }
   ETCDD_ASSIGN_OR_RETURN(Bootstrapped member, Bootstrap(fs_, bootstrap, *storage_.backend()));
-  for (const std::string& path : {UnfinishedMarkPath(dir_), DirectoryIdPath(dir_)}) {
+  for (const std::string& path :
+       {UnfinishedMarkPath(dir_), DirectoryIdPath(dir_), BlockedRestorePath(dir_)}) {
     if (fs_.Exists(path)) ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs_, path));
   }
   return member;

@@ -5,18 +5,20 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/health/advice.h"
 #include "server/start/stop_reason.h"
 
 namespace etcdd::server {
 namespace {
 
-absl::Status LeftOver(const Config& config, const std::string& evidence) {
+absl::Status LeftOver(const Config& config, const std::string& evidence,
+                      const char* to_keep = "stop that cluster, and restart this member") {
   return absl::FailedPreconditionError(absl::StrCat(
-      config.data_dir, " holds a cluster of one, but ", evidence, ". To join the others, move ",
-      config.data_dir, config.wal_dir.empty() ? "" : " and ", config.wal_dir,
-      " away. To serve this data, list only this member in --initial-cluster. If the other cluster "
-      "is a mistake or is gone, keep this data: stop that cluster, and restart this member"));
+      config.data_dir, " holds a cluster of one, but ", evidence, ". To join the others, ",
+      Advice(Remedy::kJoinAgain, SetupOf(config)), ". To serve this data instead, ", to_keep));
 }
+
+constexpr char kListOnlyItself[] = "list only this member in --initial-cluster";
 
 bool HasOtherUrls(const Config& config, const LogFacts& own) {
   return !std::ranges::is_permutation(own.own_urls, UrlTexts(config.initial_advertise_peer_urls));
@@ -54,9 +56,7 @@ std::optional<StartStep> DecideClusterOfOne(const Config& config, const StartFac
   if (auto step = DecideBesideRival(config, facts)) return step;
   if (!ran_alone) return std::nullopt;
   if (HasOtherUrls(config, dir.members)) {
-    return StartStep{
-        kWait,
-        LeftOver(config, "that has other peer URLs, which `etcdctl member update` can change")};
+    return StartStep{kWait, LeftOver(config, "that has other peer URLs", kListOnlyItself)};
   }
   for (const SurveyedPeer& peer : *facts.peers) {
     if (peer.is_undecided) {
@@ -83,9 +83,9 @@ std::optional<StartStep> DecideForceFlag(const Config& config, const StartFacts&
     return StartStep{kIgnoreForce, absl::FailedPreconditionError("this member has no data")};
   }
   if (config.IsAuto() && dir.has_no_force_mark) {
-    return StartStep{kIgnoreForce, absl::FailedPreconditionError(
-                                       "the flag is left over from an earlier start. To force this "
-                                       "member, stop it and run `etcddutl failover`")};
+    return StartStep{kIgnoreForce,
+                     absl::FailedPreconditionError(absl::StrCat(
+                         "the flag is left over from an earlier start. See ", kPageOnQuorumLoss))};
   }
   if (!facts.failover_refusal.has_value()) return StartStep{kPlanFailover};
   if (!facts.failover_refusal->ok()) return StartStep{kIgnoreForce, *facts.failover_refusal};
@@ -97,14 +97,12 @@ StartStep ContinueFailover(const Config& config, const StartFacts& facts) {
   using enum FailoverRecord::Stage;
   const FailoverRecord::Stage stage = facts.directory.failover->stage;
   if (stage == kGivenUp) {
-    return {kWait,
-            absl::FailedPreconditionError(absl::StrCat(
-                "it has given up its failover, because another member was first or a quorum "
-                "runs. To join that cluster, move ",
-                config.data_dir, config.wal_dir.empty() ? "" : " and ", config.wal_dir,
-                " away. If it is lost, stop this member and run `etcddutl failover`. Do that also "
-                "if the failover is older than an hour, or the old site has writes that it has not "
-                "seen. If that site cannot be stopped, add --ignore-archive"))};
+    const Setup setup = SetupOf(config, facts.directory.failover->member_id);
+    return {kWait, absl::FailedPreconditionError(absl::StrCat(
+                       "it has given up its failover, because another member was first or a quorum "
+                       "runs. To join that cluster, ",
+                       Advice(Remedy::kJoinAgain, setup), ". If no other cluster is to go on, see ",
+                       kPageOnRefusedFailover))};
   }
   if (!facts.has_applied.has_value()) return {kOpenDatabase};
   if (stage == kPrepared) return {kWriteFailover};
@@ -114,7 +112,7 @@ StartStep ContinueFailover(const Config& config, const StartFacts& facts) {
 absl::Status NothingToForce(uint64_t new_id) {
   return absl::FailedPreconditionError(absl::StrCat(
       "a repair has made this member ", base::LogId(new_id), ", which has no data yet. Start it ",
-      "without --force-new-cluster. If the majority is lost, give that flag to another member"));
+      "without --force-new-cluster. If the quorum is lost, see ", kPageOnQuorumLoss));
 }
 
 // etcd's defaults. Some installers pass the initial flags only while the directory is empty.
@@ -128,7 +126,7 @@ absl::Status UnfinishedJoin(const Config& config) {
       "an earlier start in ", config.data_dir,
       " has not reached its cluster, and this one would "
       "create an empty cluster of one. Give the same --initial-cluster and --initial-cluster-state "
-      "again. To run alone, run `etcddutl set-aside` first"));
+      "again. To run alone, give an empty --data-dir"));
 }
 
 }  // namespace
@@ -204,7 +202,8 @@ absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const S
   const std::vector<std::string> urls = UrlTexts(config.initial_advertise_peer_urls);
   const bool has_other_settings = HasOtherUrls(config, own);
   if (has_other_settings && config.backup.restores_if_empty && !is_forced) {
-    return LeftOver(config, "that has other peer URLs, and a restore is requested");
+    return LeftOver(config, "that has other peer URLs, and a restore is requested",
+                    kListOnlyItself);
   }
   std::map<uint64_t, int> witnesses;  // by cluster
   for (const SurveyedPeer& peer : peers) {

@@ -512,8 +512,8 @@ void EtcdServer::StopAsRemoved() {
     if (!options_.join_rules.has_value()) {  // with `auto` it waits, and keeps its files
       ETCDD_LOG(kWarn, "data-dir used by this member must be removed",
                 {{"advice",
-                  "or add the member again. If another member was started with "
-                  "--force-new-cluster, keep a copy: this data may be newer"}});
+                  "keep it, because it may be newer than the cluster's. The next start says how to "
+                  "join again"}});
     }
     Stop(ApiError(ErrorId::kStopped));
     parts_.on_removed();

@@ -14,6 +14,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/url.h"
+#include "server/health/advice.h"
 #include "server/member/cluster/members.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/local_member.h"
@@ -101,8 +102,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     if (!HasOnlyTlsUrls(*request_.joiner) && !HadPlace(*request_.joiner) &&
         std::ranges::any_of(cluster_.members(), HasOnlyTlsUrls)) {
       return absl::FailedPreconditionError(
-          "the cluster has peer TLS, and the new member has a peer URL without it. Use https://, "
-          "or add the member with `etcdctl member add`");
+          "the cluster has peer TLS, and the new member has a peer URL without it. Use https://");
     }
     if (rules->has_secret || rules->verifies_certificates) return absl::OkStatus();
     if (const std::vector<std::string>& secrets = rules->peer_secrets; !secrets.empty()) {
@@ -140,9 +140,8 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
   }
 
   absl::Status NoMajorityWithout(uint64_t id) const {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the cluster has no majority without ", NameOf(id),
-        ". Start the other member once with --force-new-cluster, which removes this one"));
+    return absl::FailedPreconditionError(absl::StrCat("the cluster has no majority without ",
+                                                      NameOf(id), ". See ", kPageOnQuorumLoss));
   }
 
   absl::StatusOr<membership::Member> FindJoinersPlace(const membership::Member& joiner) const {
@@ -156,15 +155,17 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     }
     for (const membership::Member& member : cluster_.members()) {
       if (member.name != joiner.name && !member.HasAnyOf(joiner.peer_urls)) continue;
-      return absl::FailedPreconditionError(
-          absl::StrCat(NameOf(member.id), " has this name or URL, with the peer URLs ",
-                       absl::StrJoin(member.peer_urls, ","),
-                       ". Run `etcdctl member update` or `etcdctl member remove` for it"));
+      return absl::FailedPreconditionError(absl::StrCat(
+          NameOf(member.id), " has this name or URL, with the peer URLs ",
+          absl::StrJoin(member.peer_urls, ","),
+          ". Correct this member's settings, or remove that one (docs/membership.md)"));
     }
     if (!cluster_.KeepsOut(joiner.peer_urls)) return joiner;
-    return absl::NotFoundError(absl::StrCat(
-        "an operator has removed this member. To admit it again, run `etcdctl member add ",
-        joiner.name, " --learner --peer-urls=", absl::StrJoin(joiner.peer_urls, ","), "`"));
+    return absl::NotFoundError(
+        "an operator has removed this member. To admit it again, " +
+        Advice(Remedy::kAdmitMember, {.name = joiner.name,
+                                      .peer_urls = absl::StrJoin(joiner.peer_urls, ","),
+                                      .is_auto = true}));
   }
 
   // Whose URLs the asker must have: the former member's, its successor's, or its own.
@@ -258,11 +259,11 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
       return std::ranges::count(members_.standbys(), one) == 0;
     });
     const std::string id = base::LogId(taken.front());
-    return absl::UnavailableError(absl::StrCat(
-        "the cluster has no room for another learner. ",
-        cluster_.IsRemoved(taken.front()) ? "Let the repair of member " + id + " end, or run"
-                                          : "Run `etcdctl member promote " + id + "` or",
-        " `etcdctl member remove ", id, "`"));
+    return absl::UnavailableError(absl::StrCat("the cluster has no room for another learner. ",
+                                               cluster_.IsRemoved(taken.front())
+                                                   ? "Let the repair of member " + id + " end"
+                                                   : "Promote member " + id,
+                                               ", or remove it (docs/membership.md)"));
   }
 
   // Whether all steps can be taken: the removal, the addition, and the promotion.

@@ -24,11 +24,8 @@ constexpr size_t kFoundingIdDigits = 16;
 
 constexpr char kHistoryRemedy[] =
     ". One of them may have been restored from a backup, forced, or started on an empty disk. "
-    "They exchange no data and keep their files. The side with a quorum may be the empty one, so "
-    "copy all directories first. To keep the data of a member without a quorum, stop the others "
-    "and start it once with --force-new-cluster. To give up a member's data, run `etcdctl member "
-    "remove` and `etcdctl member add` for it, and start it with an empty directory. During a "
-    "restore, restore all members from the same file";
+    "They exchange no data, and the side with a quorum may be the empty one: see "
+    R"(docs/troubleshooting.md, "Two clusters run")";
 
 // Why the data of `one` cannot belong to the history of `witness`; empty if it can.
 std::string Contradiction(const PeerIdentity& one, const PeerIdentity& witness) {

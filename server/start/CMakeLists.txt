@@ -26,6 +26,7 @@ etcdd_library(
     absl::statusor
     absl::strings
     absl::time
+    etcdd_advice
     etcdd_base
     etcdd_config
     etcdd_consensus

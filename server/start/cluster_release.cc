@@ -12,6 +12,7 @@
 #include "server/config/config.h"
 #include "server/config/data_dir.h"
 #include "server/config/version.h"
+#include "server/health/advice.h"
 #include "server/membership/cluster_version.h"
 #include "server/membership/legacy_answers.h"
 #include "server/membership/peer_version.h"
@@ -83,10 +84,8 @@ absl::StatusOr<std::optional<membership::Release>> AwaitRunningRelease(
     if (running.has_value()) return running;
     if (AreMajority(cluster, others, waiting)) break;
     if (first) {
-      ETCDD_LOG(kWarn,
-                "waiting for another member to say which release it runs; start the others, or "
-                "use --force-new-cluster if they are gone for good",
-                {{"cluster-version", cluster.version()}});
+      ETCDD_LOG(kWarn, "waiting for another member to say which release it runs; start the others",
+                {{"cluster-version", cluster.version()}, {"if-they-are-lost", kPageOnQuorumLoss}});
     }
     if (!wait()) return absl::CancelledError("stopped while waiting for the other members");
   }

@@ -12,6 +12,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
+#include "server/health/advice.h"
 #include "server/start/downgrade_in_log.h"
 #include "wal/wal.h"
 #include "wal/whole_append.h"
@@ -102,8 +103,8 @@ absl::StatusOr<Members> MembersAfter(const membership::Cluster& cluster,
   if (!is_removed) return members;
   return absl::FailedPreconditionError(absl::StrCat(
       "member ", base::LogId(self), " was removed from its cluster, so --force-new-cluster cannot ",
-      "start it. Use a member that was not removed, or make a new cluster of this one's data with ",
-      "`etcddutl snapshot export` and `etcddutl snapshot restore`"));
+      "start it. Use a member that was not removed, or restore a snapshot file of this one's ",
+      "data (", kPageOnRestoring, ")"));
 }
 
 // Its id stays 0, which tells a forced change from one that a client asked for.

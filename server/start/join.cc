@@ -10,6 +10,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
 #include "server/config/version.h"
+#include "server/health/advice.h"
 #include "server/membership/cluster_version.h"
 #include "server/membership/etcd_release.h"
 #include "server/membership/peer_members.h"
@@ -130,14 +131,13 @@ absl::Status CheckNeverStarted(const Config& config, const RemoteCluster& cluste
   const auto found = std::find_if(cluster.members.begin(), cluster.members.end(),
                                   [id](const Member& member) { return member.id == id; });
   if (found == cluster.members.end() || found->client_urls.empty()) return absl::OkStatus();
-  const std::string text = base::LogId(id);
+  Setup setup = SetupOf(config, id);
+  setup.has_data = false;
   return absl::FailedPreconditionError(absl::StrCat(
-      "member ", text, " has already been bootstrapped, but its data is not in ", config.data_dir,
+      "member ", base::LogId(id), " has already been bootstrapped, but its data is not in ",
+      config.data_dir,
       "; if it was moved or its disk is not mounted, put it back or correct --data-dir",
-      "; if it is lost, replace the member: `etcdctl member remove ", text,
-      "`, `etcdctl member add ", config.name,
-      " --peer-urls=", absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ","),
-      "`, and start it with --initial-cluster-state=existing"));
+      "; if it is lost, ", Advice(Remedy::kReplaceMember, setup)));
 }
 
 // What one peer's list of members means for a member that wants to join.

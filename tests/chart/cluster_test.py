@@ -224,7 +224,7 @@ class FaultsTest(ReleaseTest):
         self.install(*(yaml.safe_load(each.text) for each in MANUAL
                        if clients.TLS_SECRET in each.text))
         self.as_the_manual_says("member list", "started, etcd-2")
-        self.as_the_manual_says("etcddutl doctor", "1 member may fail")
+        self.as_the_manual_says("etcddutl doctor", "can lose 1 member")
         # CoreDNS gives a pod a reverse name for each Service, in no fixed order.
         selector = self.find("Service", "etcd")["spec"]["selector"]
         for name in "a", "b", "c":

@@ -43,6 +43,35 @@ TEST(EnvironmentFile, AnOpenQuoteIsRefusedWithoutShowingTheValue) {
             "close the quote in the value of A");
 }
 
+TEST(EnvironmentFile, ACommentThatEndsInABackslashIsRefused) {
+  EXPECT_THAT(std::string(ParseEnvironmentFile("A=1\n# B=2,\\\r\nC=3").status().message()),
+              ::testing::HasSubstr("line 2"));
+  EXPECT_TRUE(ParseEnvironmentFile("# B=2\\\\\nC=3").ok());
+}
+
+TEST(ClientFile, ValuesAreThoseOfAShell) {
+  for (const char* text : {"export ETCDCTL_A=a,b", "ETCDCTL_A='a',\"b\" # c\r\nexport ETCDCTL_A",
+                           "\xef\xbb\xbf"
+                           "ETCDCTL_A=a,b",
+                           "#!/bin/sh\nset -a\nexport PATH=$PATH:~\nexport B=1 ETCDCTL_A=a,b",
+                           "export\tETCDCTL_A=a,b"}) {
+    EXPECT_EQ(ParseClientFile(text, "").value_or(Variables()), (Variables{{"ETCDCTL_A", "a,b"}}))
+        << text;
+  }
+  EXPECT_EQ(*ParseClientFile("ETCDCTL_A=$etcdctl_folder/a#'$b'", "/c d"),
+            (Variables{{"ETCDCTL_A", "/c d/a#$b"}}));
+}
+
+TEST(ClientFile, WhatOnlyAShellKnowsIsRefusedWithItsLine) {
+  for (const char* line :
+       {"ETCDCTL_A=$B", "ETCDCTL_A=\"$(b)\"", "ETCDCTL_A=a, b", "ETCDCTL_A=a,\\", "ETCDCTL_A='a",
+        "ETCDCTL_A=~/a", "unset ETCDCTL_A", ". other.env", "if true; then", "B=1; . other.env"}) {
+    EXPECT_THAT(std::string(ParseClientFile(std::string("\n") + line, "").status().message()),
+                ::testing::HasSubstr("line 2"))
+        << line;
+  }
+}
+
 TEST(EnvironmentFile, Utf16IsRefused) {
   EXPECT_THAT(std::string(ParseEnvironmentFile(std::string("A\0=\0b\0", 6)).status().message()),
               ::testing::HasSubstr("UTF-8"));

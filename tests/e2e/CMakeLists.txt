@@ -181,6 +181,10 @@ etcdd_e2e_test(NAME memory_connections_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME memory_process_test TIMEOUT 400 LABELS long)
 
 # doctor/
+foreach(setup Init WholeList Kubeadm)
+  string(TOLOWER ${setup} name)
+  etcdd_e2e_test(NAME advice_test AS advice_${name} WITH ${setup}Test TIMEOUT 900 LABELS long)
+endforeach()
 etcdd_e2e_test(NAME doctor_disaster_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME doctor_faults_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME doctor_incidents_test TIMEOUT 900 LABELS long)

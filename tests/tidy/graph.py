@@ -5,10 +5,11 @@ import re
 from source import inside
 
 _FLOOR = ["server/base/", "server/metrics/", "server/config/version.h", "proto/"]
+_ADVICE = ["server/health/advice.h"]
 _MVCC_WORDS = ["mvcc/event.h", "mvcc/lease_attacher.h", "mvcc/read_options.h", "mvcc/record.h",
                "mvcc/revision.h", "mvcc/usage.h"]
 _DOMAIN = ["server/membership/", "server/lease/", "server/auth/"]
-_CORE = _FLOOR + _DOMAIN + [
+_CORE = _FLOOR + _ADVICE + _DOMAIN + [
     "raft/", "wal/", "snap/", "mvcc/", "server/config/", "server/os/memory/", "server/apply/",
     "server/consensus/"]
 _MEMBER = _CORE + [
@@ -35,11 +36,11 @@ OURS = {
     "server/os/memory/": ["server/base/"],
     "server/config/": ["server/base/", "server/os/", "server/os/memory/"],
     "server/crypto/": [],
-    "server/membership/": _FLOOR + ["mvcc/backend/"],
+    "server/membership/": _FLOOR + _ADVICE + ["mvcc/backend/"],
     "server/lease/": _FLOOR + ["mvcc/backend/", "mvcc/lease_attacher.h"],
     "server/auth/": _FLOOR + [
         "mvcc/backend/", "mvcc/read_options.h", "mvcc/usage.h", "server/crypto/"],
-    "server/apply/": _FLOOR + ["mvcc/"] + _DOMAIN,
+    "server/apply/": _FLOOR + _ADVICE + ["mvcc/"] + _DOMAIN,
     "server/consensus/": _FLOOR + ["raft/", "wal/", "snap/"],
     "server/start/": _CORE,
     "server/datadir/": _CORE + ["server/start/"],
@@ -47,7 +48,7 @@ OURS = {
     "server/upkeep/": _CORE,
     "server/metrics/top/": _FLOOR,
     "server/member/": _MEMBER + ["server/metrics/top/"],
-    "server/health/": _FLOOR,
+    "server/health/": _FLOOR + ["server/config/config.h"],
     "server/backup/": _MEMBER,
     "server/backup/archive/": _MEMBER + ["server/backup/", "server/backup/objects/"],
     "server/backup/archive/shipping/": _MEMBER + [
@@ -75,7 +76,7 @@ OURS = {
         "server/net/tls/tls_verify.h", "server/os/"],
     "server/discovery/": _FLOOR + [
         "server/client/", "server/config/", "server/membership/", "server/os/"],
-    "server/http/": _FLOOR + [
+    "server/http/": _FLOOR + _ADVICE + [
         "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h",
         "server/metrics/top/", "server/images/snapshot_provider.h",
         "server/membership/peer_hash.h"],

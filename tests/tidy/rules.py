@@ -58,6 +58,14 @@ BANNED = [
     (r"\bDISABLED_\w|\bGTEST_SKIP\b", [], "a test that runs, or none"),
 ]
 _BANNED = [(re.compile(pattern), places, instead) for pattern, places, instead in BANNED]
+_ADVICE = "server/health/advice.h"
+_ADVICE_TEST = "tests/e2e/doctor/advice_test.py"
+# Help texts, and the commands that plan their own steps, have tests of their own.
+_MAY_ADVISE = ["server/health/advice.cc", "cmd/etcdd/flag_table.cc", "cmd/etcddutl/init/",
+               "cmd/etcddutl/cluster/", "cmd/etcddutl/migrate/", "tests/"]
+_RISKY_ADVICE = re.compile(
+    r"`(?:rm |mv |systemctl |etcdctl (?:member (?:add|remove)|defrag)|"
+    r"etcddutl (?:set-aside|failover|(?:backup |snapshot )?restore)\b(?![^`]*--to-file))")
 _NOTE = re.compile(r"\b(?:TODO|FIXME|XXX|HACK)\b")
 _MACHINE_PATH = re.compile(r"(?<![\w.])/wor[k]/")
 _CMAKE_SOURCE = re.compile(r"[\w./${}-]+\.cc\b")
@@ -163,6 +171,23 @@ def banned_calls(source):
             yield source.path, source.line_of(match.start()), f"{word}: use {instead}"
 
 
+def advice_in_one_place(source):
+    if not source.is_cpp or inside(source.path, _MAY_ADVISE):
+        return
+    for match in _RISKY_ADVICE.finditer(source.strings):
+        text = f"{match.group(0)}: print a remedy or a page of {_ADVICE}"
+        yield source.path, source.line_of(match.start()), text
+
+
+def every_remedy_is_run(tree):
+    texts = {source.path: source.text for source in tree.sources}
+    listed = re.search(r"(?s)enum class Remedy\b.*?}", texts.get(_ADVICE, ""))
+    for name in re.findall(r"(?m)^  (k\w+),", listed[0] if listed else ""):
+        test = re.sub("[A-Z]", lambda m: "_" + m[0].lower(), name[1:])
+        if not re.search(rf"def test(?:_\w+_and)?{test}", texts.get(_ADVICE_TEST, "")):
+            yield _ADVICE, 0, f"{name}: add test{test} to {_ADVICE_TEST}"
+
+
 def unfinished(source):
     for match in _NOTE.finditer(source.text):
         line = source.line_of(match.start())
@@ -203,7 +228,8 @@ def every_folder_has_a_readme(tree):
 
 
 SOURCE_RULES = [include_direction, raft_is_pure, include_from_root, include_order, pragma_once,
-                columns, file_lines, blanks, banned_calls, unfinished, machine_path,
-                no_import_of_a_test]
+                columns, file_lines, blanks, banned_calls, advice_in_one_place, unfinished,
+                machine_path, no_import_of_a_test]
 SOURCE_IN_TREE_RULES = [own_header_first, include_exists]
-TREE_RULES = [every_source_in_a_target, every_folder_has_a_readme, references, editor_finds_imports]
+TREE_RULES = [every_source_in_a_target, every_folder_has_a_readme, references, editor_finds_imports,
+              every_remedy_is_run]

@@ -36,6 +36,11 @@ class Source:
         self.code = _TOKEN.sub(_blank, text) if self.is_cpp else text
 
     @property
+    def strings(self):
+        """The text with its comments blanked."""
+        return _TOKEN.sub(lambda m: _blank(m) if m[0].startswith("/") else m[0], self.text)
+
+    @property
     def folder(self):
         return self.path.rpartition("/")[0]
 

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import types
 import unittest
 from pathlib import Path
 
@@ -327,6 +328,19 @@ class BannedCallsTest(unittest.TestCase):
     def test_every_ban_has_a_bad_snippet(self):
         for pattern, _, instead in rules._BANNED:
             self.assertTrue(any(pattern.search(text) for _, text in self.BAD), instead)
+
+
+class AdviceTest(unittest.TestCase):
+    def test_risky_commands_are_printed_from_one_place(self):
+        text = '// `rm x`\nSay("run `etcdctl member remove 1`");\nSay("`etcddutl check`");\n'
+        self.assertEqual(lines(rules.advice_in_one_place, "server/a.cc", text), [2])
+        self.assertEqual(lines(rules.advice_in_one_place, "server/health/advice.cc", text), [])
+
+    def test_each_remedy_has_a_test(self):
+        tree = types.SimpleNamespace(sources=[
+            Source(rules._ADVICE, "enum class Remedy {\n  kFailOver,\n  kNew,\n};"),
+            Source(rules._ADVICE_TEST, "def test_fail_over(self):")])
+        self.assertEqual([text[:4] for _, _, text in rules.every_remedy_is_run(tree)], ["kNew"])
 
 
 class ExemptionTest(unittest.TestCase):

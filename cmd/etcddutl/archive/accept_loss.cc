@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/etcddutl/archive/commands.h"
-#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/archive/expiry.h"
@@ -61,9 +60,6 @@ absl::Status AcceptLoss(const BackupFlags& flags, const std::string& form) {
   }
 
   if (!flags.dry_run && !accepted.empty()) {
-    std::vector<std::string> steps = accepted;
-    for (std::string& step : steps) step.insert(0, "Accept this loss: ");
-    ETCDD_RETURN_IF_ERROR(Confirm(steps, {.yes = flags.yes}));
     if (after_gap != nullptr) {
       ETCDD_RETURN_IF_ERROR(archive::WriteRetentionMark(store, *plan.timeline, *after_gap));
     }

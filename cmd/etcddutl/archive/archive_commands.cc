@@ -23,7 +23,7 @@ void AddArchiveRestoreFlags(CLI::App& command, BackupFlags& flags) {
   AddMemberFlags(command, flags.member);
   command.add_flag("--keep-revision", flags.keep_revision,
                    "Keep the revision and history. By default the revision is bumped past all in "
-                   "the archive and marked as compacted, as Kubernetes needs");
+                   "the archive and the old data, and marked as compacted, as Kubernetes needs");
   command
       .add_option_function<int64_t>(
           "--raise-to", [&flags](int64_t revision) { flags.raise_to = revision; },
@@ -81,7 +81,7 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
     AddArchiveFlags(command, flags->archive);
     const auto with_settings = [flags, work, &form, &command] {
       flags->member.is_list_from_settings = TakesListFromSettings(command);
-      ETCDD_RETURN_IF_ERROR(ApplySettings(command));
+      ETCDD_RETURN_IF_ERROR(ApplySettings(command, &flags->own_archive));
       flags->member.is_for_service = HasSettings(command);
       if (!flags->archive.url.empty()) return work(*flags, form);
       return absl::FailedPreconditionError(
@@ -128,7 +128,7 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
                     "The timeline of the cluster that goes on. Members delete the writes that it "
                     "lacks once those have expired");
   accept.add_flag("--dry-run", flags->dry_run, "Print what would be given up");
-  accept.add_flag("--yes", flags->yes, kYesHelp);
+  accept.add_flag("--yes", kUnusedYesHelp);
 
   CLI::App& erase =
       add("delete-timeline", "Delete all backups of one timeline", BackupDeleteTimeline);

@@ -9,6 +9,8 @@
 #include "absl/status/status.h"
 #include "cmd/etcddutl/archive/open_archive.h"
 #include "cmd/etcddutl/commands.h"
+#include "server/backup/replay/next_revision.h"
+#include "server/config/config.h"
 
 namespace etcdd::utl {
 
@@ -20,6 +22,7 @@ struct BackupFlags {
   // Of prune, accept-loss and delete-timeline.
   bool dry_run = false;
   bool yes = false;
+  server::BackupConfig own_archive;  // of the member's settings; a restore may read another
   bool force = false;
   bool accept_loss = false;
   std::optional<absl::Duration> retention;
@@ -40,5 +43,10 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form);
 absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form);
 absl::Status BackupDeleteTimeline(const BackupFlags& flags, const std::string& form);
 absl::Status BackupPrune(const BackupFlags& flags, const std::string& form);
+
+// The revision to which a restore bumps; 0: it keeps the revision. It adds what the member's disk
+// and its own archive show to `sources`.
+absl::StatusOr<int64_t> RevisionOfRestore(const BackupFlags& flags,
+                                          replay::RevisionSources& sources);
 
 }  // namespace etcdd::utl

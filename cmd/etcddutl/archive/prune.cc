@@ -1,5 +1,7 @@
 // etcddutl backup prune and delete-timeline: they delete what no member deletes by itself.
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <string>
@@ -98,7 +100,7 @@ absl::StatusOr<std::vector<Deletion>> PlanWhole(const BackupFlags& flags,
     std::fprintf(stderr, "Warning: you may still need timeline %s:%s\n", name.c_str(),
                  hazards.c_str());
   }
-  if (!flags.dry_run && !flags.yes && !WillAsk({.scripts_need_yes = true})) {
+  if (!flags.dry_run && !flags.yes && isatty(STDIN_FILENO) == 0) {
     return absl::FailedPreconditionError(absl::StrCat(
         "this deletes a whole timeline. Make sure that its cluster is stopped, and that you need "
         "none of its keys; then add --yes:",
@@ -114,17 +116,6 @@ std::string DeletionText(const Deletion& deletion) {
                       deletion.kept == nullptr ? ""
                                                : "; it stays restorable from " +
                                                      replay::PositionText(deletion.kept->base.end));
-}
-
-absl::Status ConfirmDeletions(const std::vector<Deletion>& plan, objects::ObjectStore& store,
-                              const Consent& consent) {
-  if (plan.empty() || !WillAsk(consent)) return absl::OkStatus();
-  std::vector<std::string> steps;
-  for (const Deletion& one : plan) {
-    steps.push_back("Delete " + DeletionText(one));
-    if (one.kept == nullptr) steps.back() += " (" + KeysText(store, *one.timeline) + ")";
-  }
-  return Confirm(steps, consent);
 }
 
 std::string DeletionJson(const Deletion& deletion) {
@@ -151,9 +142,11 @@ absl::Status DeleteFiles(const BackupFlags& flags, const std::string& form,
                          OpenArchive(flags.archive, archive::kAllNames));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
   ETCDD_ASSIGN_OR_RETURN(const std::vector<Deletion> plan, make_plan(flags, opened));
-  ETCDD_RETURN_IF_ERROR(ConfirmDeletions(
-      plan, *opened.store,
-      {.yes = flags.yes || flags.dry_run, .scripts_need_yes = make_plan == PlanWhole}));
+  if (make_plan == PlanWhole && !flags.yes && !flags.dry_run) {
+    const Deletion& whole = plan.front();
+    const std::string keys = KeysText(*opened.store, *whole.timeline);
+    ETCDD_RETURN_IF_ERROR(Confirm({"Delete " + DeletionText(whole) + " (" + keys + ")"}, false));
+  }
   for (const Deletion& deletion : plan) {
     for (const std::string& name : deletion.names) {
       if (!flags.dry_run) ETCDD_RETURN_IF_ERROR(opened.store->Delete(name));

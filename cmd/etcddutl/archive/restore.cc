@@ -2,6 +2,7 @@
 
 #include "server/backup/restore.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -18,6 +19,7 @@
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/backup_file.h"
 #include "server/backup/replay/restore_member.h"
+#include "server/backup/replay/timeline_order.h"
 #include "server/base/status_macros.h"
 #include "server/start/applied_revision.h"
 
@@ -30,10 +32,14 @@ struct RestoreRequest : replay::RestorePoint {
   ChosenMembers members;  // MakeDataDir fills it
 };
 
-absl::StatusOr<int64_t> RaisedRevision(const BackupFlags& flags, const archive::Catalog& catalog) {
-  if (flags.keep_revision) return 0;
-  if (flags.raise_to.has_value()) return *flags.raise_to;
-  return replay::RaisedRevision(catalog);
+// 0 if it cannot be read.
+int64_t HighestArchivedRevision(const server::BackupConfig& config) {
+  if (config.url.empty()) return 0;
+  const auto store = objects::OpenObjectStore(
+      config.url, {.key_file = config.key_file, .retry_time = absl::ZeroDuration()});
+  if (!store.ok()) return 0;
+  const auto catalog = archive::ReadCatalog(**store);
+  return catalog.ok() ? replay::HighestRevision(*catalog) : 0;
 }
 
 absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
@@ -168,6 +174,16 @@ std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& reb
 
 }  // namespace
 
+absl::StatusOr<int64_t> RevisionOfRestore(const BackupFlags& flags,
+                                          replay::RevisionSources& sources) {
+  if (flags.keep_revision) return 0;
+  if (flags.to_file.empty()) sources.on_disk = HighestOldRevision(flags.member);
+  if (flags.own_archive.url != flags.archive.url) {
+    sources.archived = std::max(sources.archived, HighestArchivedRevision(flags.own_archive));
+  }
+  return replay::ChooseRevision(sources, flags.raise_to);
+}
+
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
   const base::Clock& clock = *ThisMachine().clock;
@@ -182,7 +198,8 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
       PlanRecovery(opened, {flags.archive.timeline, request.target, clock.Wall()}));
   request.timeline = plan.timeline;
   request.target = plan.target;
-  ETCDD_ASSIGN_OR_RETURN(request.raise_to, RaisedRevision(flags, opened.catalog));
+  replay::RevisionSources sources{.archived = replay::HighestRevision(opened.catalog)};
+  ETCDD_ASSIGN_OR_RETURN(request.raise_to, RevisionOfRestore(flags, sources));
   if (flags.to_file.empty()) ETCDD_RETURN_IF_ERROR(PrepareDataDir(request, plan));
   Work work(opened.store.get(), "restoring");
   std::string aside;

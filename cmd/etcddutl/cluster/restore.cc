@@ -22,6 +22,7 @@
 #include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/terminal.h"
+#include "server/backup/replay/next_revision.h"
 #include "server/base/clock.h"
 #include "server/base/json.h"
 #include "server/base/status_macros.h"
@@ -32,8 +33,6 @@ namespace {
 constexpr char kSnapshotName[] = "snapshot.db";
 // A restore takes as long as the database is large, so it gets so many times --timeout.
 constexpr int kRestoreTimeouts = 30;
-// For the writes that the cluster takes until it stops.
-constexpr int64_t kRevisionMargin = 1'000'000'000;
 
 using Words = std::vector<std::string>;
 
@@ -193,8 +192,9 @@ class Restorer {
 
     int64_t raise_to = std::ranges::max(trials, {}, &Trial::raised_to).raised_to;
     if (target_.revision_flag.empty()) {
-      // A trial cannot read the data of a member that runs.
-      while (raise_to < reading_.revision + kRevisionMargin) raise_to += kRevisionMargin;
+      ETCDD_ASSIGN_OR_RETURN(const int64_t above_running,
+                             replay::ChooseRevision({.running = reading_.revision}));
+      raise_to = std::max(raise_to, above_running);
       common.push_back(absl::StrCat("--raise-to=", raise_to));
     }
     common.insert(common.end(), state_flags.begin(), state_flags.end());

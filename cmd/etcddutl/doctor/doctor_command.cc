@@ -17,6 +17,7 @@
 #include "server/base/status_macros.h"
 #include "server/base/text/shell_word.h"
 #include "server/health/diagnosis.h"
+#include "server/health/remedies.h"
 
 namespace etcdd::utl {
 namespace {
@@ -34,15 +35,21 @@ void CompleteCommands(const std::string& flags, std::string* text) {
   *text = absl::StrJoin(parts, "`");
 }
 
-// If the client certificate lies in a directory from `etcddutl init`, this is the workstation. The
-// commands that must run here then get their files from that directory.
-void UseInitDirectory(const std::string& certificate, const std::string& member,
-                      std::string* remedy) {
+// If the client certificate lies in a directory from `etcddutl init`, this is the workstation.
+// Returns that directory, or an empty path.
+std::filesystem::path InitDirectory(const std::string& certificate) {
   std::error_code error;
   const auto dir = std::filesystem::absolute(certificate, error).parent_path().parent_path();
-  if (certificate.empty() ||
-      !std::filesystem::exists(dir / init::kAdminFolder / init::kClientSettings, error))
-    return;
+  const bool is_of_init =
+      !certificate.empty() &&
+      std::filesystem::exists(dir / init::kAdminFolder / init::kClientSettings, error);
+  return is_of_init ? dir : std::filesystem::path();
+}
+
+// The commands that must run on the workstation get their files from `dir`.
+void UseInitDirectory(const std::filesystem::path& dir, const std::string& member,
+                      std::string* remedy) {
+  std::error_code error;
   const auto key = dir / member / init::kBackupKey;
   std::vector<std::string> parts = absl::StrSplit(*remedy, '`');
   for (size_t i = 1; i + 1 < parts.size(); i += 2) {
@@ -64,10 +71,14 @@ absl::Status RunDoctor(const Connection& connection, int* exit_code) {
   ETCDD_ASSIGN_OR_RETURN(const client::ClientOptions options, connection.Options());
   ETCDD_ASSIGN_OR_RETURN(Findings findings, ExamineAll(options));
   const std::string flags = connection.FlagsToRepeat(findings.endpoint, options.user);
+  const std::filesystem::path dir = InitDirectory(options.tls.cert_file);
+  server::AddSteps({.is_auto = true, .lists_others = true, .is_service = !dir.empty()},
+                   findings.overview.mutable_conditions());
   for (v1::Condition& each : *findings.overview.mutable_conditions()) {
     CompleteCommands(flags, each.mutable_detail());
     CompleteCommands(flags, each.mutable_remedy());
-    UseInitDirectory(options.tls.cert_file, server::NameIn(findings.overview, each.member_id()),
+    if (dir.empty()) continue;
+    UseInitDirectory(dir, server::NameIn(findings.overview, each.member_id()),
                      each.mutable_remedy());
   }
   *exit_code = ExitCodeOf(findings);

@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
 #include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
@@ -143,6 +144,17 @@ std::string AnswersAsJson(const v1::OverviewResponse& overview) {
                       ",\"restore\":", JsonText(answers.restore().evidence()), "}");
 }
 
+// "May fail" reads as a forecast. Scripts know those words, so the JSON keeps them.
+std::string SummaryText(const v1::OverviewResponse& overview) {
+  const uint32_t spare = overview.failures_tolerated();
+  const std::string members = absl::StrCat(spare, spare == 1 ? " member" : " members");
+  return absl::StrReplaceAll(overview.summary(),
+                             {{members + " may fail", "the cluster can lose " + members},
+                              {"no member may fail", "it cannot lose a member"},
+                              {"No member may fail", "The cluster cannot lose a member"},
+                              {"a member may fail", "it can lose a member"}});
+}
+
 // Conditions with the same name and remedy, the gravest first. It is never empty.
 using SharedFault = std::vector<const v1::Condition*>;
 
@@ -204,7 +216,7 @@ int ExitCodeOf(const Findings& findings) {
 
 std::string FindingsAsText(const Findings& findings) {
   std::string text =
-      ForTerminal(findings.overview.summary()) + "\n" + AnswersAsText(findings.overview);
+      ForTerminal(SummaryText(findings.overview)) + "\n" + AnswersAsText(findings.overview);
   for (const auto& [name, lag] : StandbyLags(findings.overview)) {
     absl::StrAppend(
         &text, "Standby ", ForTerminal(name),

@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "cmd/etcdd/secret_files.h"
-#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/migrate/migration_facts.h"
 #include "cmd/etcddutl/migrate/migration_plan.h"
@@ -93,7 +92,6 @@ absl::Status Finish(MemberClient& ask, const ClusterFacts& cluster) {
 
 // Whether the operator wants what cannot be undone. A script says so by --yes, or on stdin.
 absl::Status ConfirmFinish(const std::string& warning) {
-  if (WillAsk({})) return Confirm({warning}, {});
   if (AskForYes(warning, stdout)) return absl::OkStatus();
   return absl::CancelledError("nothing was changed: --finish needs a yes, or the flag --yes");
 }

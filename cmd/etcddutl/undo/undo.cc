@@ -53,8 +53,7 @@ absl::Status Undo(const Flags& flags, client::Client& client, const std::string&
   absl::Status status = report.ShowPlan(comparison.plan, UndoWording(flags, comparison), warnings);
   const bool is_wanted = !flags.dry_run && comparison.plan.writes() > 0;
   if (status.ok() && is_wanted) {
-    status = utl::Confirm({"This changes " + KeyCount(comparison.plan.writes())},
-                          {.yes = flags.yes, .scripts_need_yes = true});
+    status = utl::Confirm({"This changes " + KeyCount(comparison.plan.writes())}, flags.yes);
   }
   const bool is_applied = status.ok() && is_wanted;
   if (is_applied) status = Write(comparison, objects, cluster, report);

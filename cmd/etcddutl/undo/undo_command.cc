@@ -78,7 +78,8 @@ void AddUndo(CLI::App& app, std::function<absl::Status()>& run) {
     }
     run = [flags, connection, &command] {
       ETCDD_RETURN_IF_ERROR(TakeArchiveFromSettings(command, flags->archive));
-      ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+      ETCDD_ASSIGN_OR_RETURN(const auto client,
+                             connection.Connect(/*changes_data=*/!flags->dry_run));
       return undo::Undo(*flags, *client, connection.Form());
     };
   });

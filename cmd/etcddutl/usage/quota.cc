@@ -135,7 +135,7 @@ absl::Status QuotaSet(const QuotaFlags& flags, const Connection& connection) {
   limits.set_keys(static_cast<uint64_t>(flags.keys));
   limits.set_history_bytes(static_cast<uint64_t>(flags.history_bytes));
   limits.set_warn_only(flags.warn_only);
-  ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+  ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect(/*changes_data=*/true));
   ETCDD_ASSIGN_OR_RETURN(const v1::QuotaListResponse before, ListQuotas(connection, *client));
   ETCDD_ASSIGN_OR_RETURN(const bool rises, AgreeToRise(before, flags.yes));
   request.set_raise_feature_level(rises);
@@ -164,7 +164,7 @@ absl::Status QuotaRemove(const QuotaFlags& flags, const Connection& connection) 
   ETCDD_ASSIGN_OR_RETURN(const bool json, WantsJson(connection.Form()));
   v1::QuotaRemoveRequest request;
   request.set_prefix(flags.prefix);
-  ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+  ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect(/*changes_data=*/true));
   ETCDD_RETURN_IF_ERROR(CallQuota(connection, *client, &v1::Quota::Stub::Remove, request).status());
   if (json) {
     std::printf("{%s}\n", PrefixFields(flags.prefix).c_str());

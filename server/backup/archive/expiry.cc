@@ -84,7 +84,10 @@ std::vector<Origin> AcceptingOrigins(const Catalog& catalog, const Timeline& tim
     if (child->origins.empty()) continue;
     Origin record = child->origins.front();
     const Timeline* parent = record.parent.has_value() ? catalog.Find(*record.parent) : nullptr;
-    if (child->cause == Cause::kForced) record.reason = Origin::Reason::kForced;  // also if moved
+    // The operator keeps this timeline, so it replaces its parent also if its disks were rolled
+    // back.
+    const bool is_kept_copy = child == &timeline && record.IsBesideParent();
+    if (child->cause == Cause::kForced || is_kept_copy) record.reason = Origin::Reason::kForced;
     if (parent == nullptr || record.IsBesideParent()) continue;
     if (catalog.IsSuperseded(*parent) && LeftBehindBy(catalog, *parent) == nullptr) continue;
     record.parent_end_index = parent->newest.index;

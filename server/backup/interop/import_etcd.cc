@@ -22,6 +22,8 @@
 #include "server/config/backend_dir.h"
 #include "server/config/file_names.h"
 #include "server/datadir/aside_dir.h"
+#include "server/datadir/set_aside.h"
+#include "server/health/advice.h"
 #include "server/start/bootstrap.h"
 #include "server/start/downgrade_in_log.h"
 #include "snap/db_file.h"
@@ -108,9 +110,9 @@ absl::StatusOr<Source> OpenSource(base::FileSystem& fs, const DataDir& dir) {
     return absl::FailedPreconditionError(absl::StrCat(
         "there is no WAL in ", dir.WalDir(),
         ". If it is elsewhere, name its directory. If it is lost and the other members have a "
-        "quorum, replace this member (docs/membership.md). Otherwise make a new cluster of the "
-        "database with `etcddutl snapshot restore --skip-hash-check ",
-        dir.EtcdDbFile(), "`"));
+        "quorum, replace this member (docs/membership.md). Otherwise restore ",
+        dir.EtcdDbFile(), " as a snapshot file, with --skip-hash-check (", server::kPageOnRestoring,
+        ")"));
   }
   Source source;
   ETCDD_ASSIGN_OR_RETURN(const auto marks, wal::ValidSnapshotRecords(fs, dir.WalDir()));
@@ -445,20 +447,18 @@ absl::Status FinishTakeOver(base::FileSystem& fs, const DataDir& dir) {
                     : RenameIfPresent(fs, ReadyMemberDir(dir), dir.MemberDir());
 }
 
-absl::Status CheckNoRestoreWasBlocked(base::FileSystem& fs, const DataDir& dir) {
+absl::Status CheckNoRestoreWasBlocked(base::FileSystem& fs, const DataDir& dir, bool may_join) {
   if (fs.Exists(dir.MemberDir())) return absl::OkStatus();
-  for (const std::string& name : fs.List(dir.root()).value_or(std::vector<std::string>())) {
-    if (name != server::kKeptMemberName && name != server::kRemovedMemberName &&
-        !name.starts_with(server::kReplacedMemberPrefix) &&
-        !name.starts_with(server::kUnusedMemberPrefix)) {
-      continue;
-    }
-    return absl::FailedPreconditionError(absl::StrCat(
-        dir.MemberDir(), " is gone, and old data is set aside in ", JoinPath(dir.root(), name),
-        ". etcd's etcdutl refuses to restore beside that. Move it out of the data directory. Then "
-        "restore again, or start the member to create an empty cluster"));
+  const std::vector<std::string> aside = server::SetAsideDirs(fs, dir);
+  if (aside.empty()) return absl::OkStatus();
+  if (may_join) {
+    ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, dir.MemberDir()));
+    return base::WriteDurably(fs, server::BlockedRestorePath(dir), "");
   }
-  return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      dir.MemberDir(), " is gone, and old data is set aside in ", aside.front(),
+      ". etcd's etcdutl refuses to restore beside that. Move it out of the data directory; then "
+      "restore again, or start the member to create an empty cluster"));
 }
 
 }  // namespace etcdd::backup

@@ -47,6 +47,8 @@ absl::Status FinishTakeOver(base::FileSystem& fs, const server::DataDir& dir);
 
 // FailedPrecondition: `member` was deleted beside files that etcdd has set aside. A restore script
 // for etcd has then failed, and a new cluster would serve an empty store in place of the backup.
-absl::Status CheckNoRestoreWasBlocked(base::FileSystem& fs, const server::DataDir& dir);
+// With `may_join` it leaves a mark instead, so that the member joins a cluster but founds none.
+absl::Status CheckNoRestoreWasBlocked(base::FileSystem& fs, const server::DataDir& dir,
+                                      bool may_join);
 
 }  // namespace etcdd::backup

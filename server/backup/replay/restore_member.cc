@@ -1,6 +1,5 @@
 #include "server/backup/replay/restore_member.h"
 
-#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -10,11 +9,12 @@
 #include "server/backup/archive/local_record.h"
 #include "server/backup/archive/log_file.h"
 #include "server/backup/replay/check_files.h"
+#include "server/backup/replay/next_revision.h"
 #include "server/backup/replay/recovery_plan.h"
 #include "server/backup/replay/timeline_order.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/membership/data_order.h"
+#include "server/health/advice.h"
 
 namespace etcdd::replay {
 namespace {
@@ -53,19 +53,6 @@ absl::StatusOr<RecoveryPlan> PlanForFounder(const archive::Catalog& catalog,
 
 }  // namespace
 
-absl::StatusOr<int64_t> RaisedRevision(const archive::Catalog& catalog) {
-  return RaisedRevision(HighestRevision(catalog));
-}
-
-absl::StatusOr<int64_t> RaisedRevision(int64_t highest) {
-  const auto raised = membership::NextRevision(0, kRaiseStep, highest, /*margin=*/kRaiseStep);
-  if (!raised.has_value()) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("revision ", highest, " is too high to be raised; use --keep-revision"));
-  }
-  return *raised;
-}
-
 absl::StatusOr<Rebuilt> RebuildIn(
     const RestorePoint& point, const ReplayOptions& place, const std::string& path,
     absl::FunctionRef<absl::Status(const std::shared_ptr<mvcc::Backend>&, const archive::Position&,
@@ -74,9 +61,9 @@ absl::StatusOr<Rebuilt> RebuildIn(
   ETCDD_ASSIGN_OR_RETURN(Rebuilt rebuilt,
                          Rebuild(place, *point.timeline, ChainsTo(*point.timeline, point.target),
                                  {point.target, path, point.compare_hash}));
-  if (point.raise_to != 0 && point.raise_to <= rebuilt.end.revision) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--raise-to must be above the restored revision, ", rebuilt.end.revision));
+  if (point.raise_to != 0) {
+    ETCDD_RETURN_IF_ERROR(
+        ChooseRevision({.restored = rebuilt.end.revision}, point.raise_to).status());
   }
   const std::shared_ptr<mvcc::Backend> backend = rebuilt.state->store().backend();
   rebuilt.state.reset();
@@ -121,15 +108,16 @@ absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& co
   const auto plan = PlanForFounder(catalog, config.backup.restore_timeline, place.clock->Wall());
   if (!plan.ok()) {
     return absl::FailedPreconditionError(
-        absl::StrCat(plan.status().message(),
-                     ". Restore each member with `etcddutl backup restore`, or name a timeline "
-                     "with --backup-restore-timeline"));
+        absl::StrCat(plan.status().message(), ". See ", server::kPageOnTimelines));
   }
   if (!plan->shortfall.empty()) {
     ETCDD_LOG(kWarn, "the backup lacks its newest writes", {{"detail", plan->shortfall}});
   }
   RestorePoint point{plan->timeline, plan->target};
-  ETCDD_ASSIGN_OR_RETURN(point.raise_to, RaisedRevision(catalog));
+  const server::DataDir dir(config.data_dir, config.wal_dir);
+  ETCDD_ASSIGN_OR_RETURN(point.raise_to,
+                         ChooseRevision({.on_disk = HighestRevisionOnDisk(place, dir),
+                                         .archived = HighestRevision(catalog)}));
   backup::Offline offline;
   offline.fs = place.fs;
   offline.clock = place.clock;
@@ -138,9 +126,7 @@ absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& co
   options.peer_urls = cluster.peer_urls;
   options.others = cluster.others;
   options.member_id = cluster.member_id;
-  ETCDD_ASSIGN_OR_RETURN(const Rebuilt rebuilt,
-                         RestoreMember(point, place, offline, options,
-                                       server::DataDir(config.data_dir, config.wal_dir)));
+  ETCDD_ASSIGN_OR_RETURN(const Rebuilt rebuilt, RestoreMember(point, place, offline, options, dir));
   ETCDD_LOG(kWarn, "all members were empty; restored the backup",
             {{"timeline", point.timeline->id.Name()},
              {"restored", PositionText(rebuilt.end)},

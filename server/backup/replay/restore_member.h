@@ -18,13 +18,6 @@
 
 namespace etcdd::replay {
 
-// RaisedRevision returns the revision to which a restore bumps: a multiple of this step, more than
-// one step above the archive's highest revision. The margin covers writes that were never archived.
-// The rounding gives members the same result even if the archive grows a little meanwhile.
-inline constexpr int64_t kRaiseStep = 1'000'000'000;
-absl::StatusOr<int64_t> RaisedRevision(const archive::Catalog& catalog);
-absl::StatusOr<int64_t> RaisedRevision(int64_t highest);
-
 struct RestorePoint {
   const archive::Timeline* timeline = nullptr;
   RecoveryTarget target;

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/text/shell_word.h"
+#include "server/health/advice.h"
 
 namespace etcdd::server {
 namespace {
@@ -68,6 +69,9 @@ std::string RivalRemedy(const BackupConfig& config, const archive::DryRun& found
   const archive::Rival& rival = *found.rival;
   if (rival.kind == kParent) {
     return "If this cluster replaces the other one, keep that one stopped. " +
+           (found.repeats_revisions
+                ? absl::StrCat("It uses that one's revisions again, so ", kRestartClients, ". ")
+                : "") +
            LostWritesRemedy(config, found, {rival.timeline});
   }
   const std::string named = " --timeline " + rival.timeline;
@@ -76,8 +80,8 @@ std::string RivalRemedy(const BackupConfig& config, const archive::DryRun& found
     return absl::StrCat(
         "A failover has left this cluster. If clients use the failed-over member, stop this "
         "cluster's members, and keep their data directories (docs/sites.md). If it was a "
-        "rehearsal or was given up, keep this cluster running: set that member's data aside, and "
-        "delete its timeline with ",
+        "rehearsal or was given up, keep this cluster running: replace that member, ",
+        kRestartClients, " if they have used it, and delete its timeline with ",
         BackupCommand(config, "delete-timeline", named), ".");
   }
   std::string text;

@@ -83,6 +83,13 @@ void FindBackupConditions(const archive::Status& status, base::Conditions* out) 
 }
 
 void AddBackupNotes(const archive::Status& status, v1::Vitals* vitals) {
+  // With other members, the dry run checks that they all reach the same files.
+  if (status.dry_run.placement == archive::Placement::kSameMachine && vitals->links().empty()) {
+    vitals->mutable_backup()->set_is_on_own_disk(true);
+    vitals->add_notes(
+        "The archive is on the machine of the only member. If that machine is lost, nothing can be "
+        "restored. Move --backup-url to a share or a bucket.");
+  }
   if (status.dry_run.placement == archive::Placement::kSameDisk) {
     vitals->mutable_backup()->set_is_on_own_disk(true);
     vitals->add_notes(

@@ -9,6 +9,7 @@
 #include "proto/overview.pb.h"
 #include "server/base/metrics.h"
 #include "server/base/status_macros.h"
+#include "server/health/advice.h"
 #include "server/lifecycle/failover/sources.h"
 #include "server/lifecycle/options.h"
 #include "server/member/status/overview.h"
@@ -53,7 +54,11 @@ class FailoverCommand {
     FailoverRecord& record = plan.record;
     if (!plan.refusal.ok()) {
       return absl::FailedPreconditionError(absl::StrCat(
-          config_.name, " does not fail over: ", plan.refusal.message(), ". Nothing was changed"));
+          config_.name, " does not fail over: ", plan.refusal.message(), ". Nothing was changed. ",
+          plan.may_overrule ? "To give up the other cluster's writes, stop it and " +
+                                  Advice(Remedy::kOverruleFailover, {}) + "; otherwise see "
+                            : "See ",
+          kPageOnRefusedFailover));
     }
     if (!state.failover && !state.noted.removed && record.others.empty() &&
         fs_.Exists(FailoverRecordPath(dir_))) {

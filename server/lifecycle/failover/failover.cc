@@ -184,9 +184,7 @@ absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
   const bool has_caught_up =
       !log.own_urls.empty() || !log.knows_all_others || log.removed_ids.contains(log.member_id);
   if (config.standby && !has_caught_up) {
-    plan.refusal = absl::FailedPreconditionError(
-        "this standby has never caught up. To force it anyway, remove --standby and run `etcddutl "
-        "failover`");
+    plan.refusal = absl::FailedPreconditionError("this standby has never caught up");
     return plan;
   }
   // A member that cannot vote in its former cluster any more does not complete a quorum there.
@@ -212,10 +210,10 @@ absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
   if (!request.asks_peers || request.gives_up_others) return plan;
   plan.refusal = CheckNoOtherCluster(plan.record, plan.peers, archive);
   if (state.note == DirectoryState::Note::kRemoved) {
-    plan.refusal.Update(absl::FailedPreconditionError(
-        "an operator or a failover has removed it from its cluster. If the cluster that went on is "
-        "lost, `etcddutl failover --ignore-archive` gives up its writes"));
+    plan.refusal.Update(
+        absl::FailedPreconditionError("an operator or a failover has removed it from its cluster"));
   }
+  plan.may_overrule = !plan.refusal.ok();
   return plan;
 }
 
@@ -293,10 +291,7 @@ void WarnOfLostWrites(const FailoverRecord& record, int64_t last_revision) {
               {{"last-revision", last_revision}});
   }
   if (record.archived_revision <= last_revision) return;
-  ETCDD_LOG(kWarn,
-            "the archive holds newer writes than this forced member; to keep them, stop it and run "
-            "`etcddutl backup restore --timeline NAME` with the timeline that ends at this "
-            "archive-revision in `etcddutl backup list`",
+  ETCDD_LOG(kWarn, "the archive holds newer writes than this forced member",
             {{"archive-revision", record.archived_revision},
              {"revision", last_revision},
              {"remedy", "`etcddutl backup lost-writes` fetches them while the member runs"}});

@@ -37,7 +37,8 @@ struct FailoverPlan {
   uint64_t commit_index = 0;  // of the former log; may be too low
   Survey peers;
   absl::StatusOr<ArchivedHistory> archive = ArchivedHistory();
-  absl::Status refusal;  // OK: the member may fail over
+  absl::Status refusal;       // OK: the member may fail over
+  bool may_overrule = false;  // FailoverRequest::gives_up_others would end the refusal
 };
 
 // Decides whether the member may fail over, from its WAL, its peers and the archive. Changes no

@@ -26,28 +26,17 @@ absl::Status CheckOtherHistory(const FailoverRecord& record, const SurveyedPeer&
   if (order == DataOrder::kUnordered) {
     return absl::FailedPreconditionError(
         peer.Label() +
-        " belongs to another cluster with the same past, and nothing orders the two. To keep "
-        "this member's data, stop that cluster and run `etcddutl failover`. To join it, run "
-        "`etcddutl set-aside`");
+        " belongs to another cluster with the same past, and nothing orders the two");
   }
-  return absl::FailedPreconditionError(
-      peer.Label() +
-      " belongs to a newer cluster, which a failover has made. To join it, start this member with "
-      "an empty data directory. Keep the old one: it may hold lost writes. If that cluster is to "
-      "be given up, stop its members");
+  return absl::FailedPreconditionError(peer.Label() +
+                                       " belongs to a newer cluster, which a failover has made");
 }
 
 absl::Status RivalComesFirst(const SurveyedPeer& peer) {
-  return absl::FailedPreconditionError(peer.Label() +
-                                       " fails over too, and only one member may. When it serves, "
-                                       "start this member with an empty data directory");
+  return absl::FailedPreconditionError(peer.Label() + " fails over too, and only one member may");
 }
 
-absl::Status QuorumRuns() {
-  return absl::FailedPreconditionError(
-      "a quorum of its cluster runs. To force it anyway, stop the other members first, and run "
-      "`etcddutl failover`");
-}
+absl::Status QuorumRuns() { return absl::FailedPreconditionError("a quorum of its cluster runs"); }
 
 }  // namespace
 

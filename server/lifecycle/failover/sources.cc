@@ -59,29 +59,20 @@ absl::Status CheckNoOtherCluster(const FailoverRecord& record, const Survey& pee
                                  const ArchivedHistory& archive) {
   for (const ArchivedTimeline& other : archive.others) {
     if (other.is_abandoned) continue;
-    if (other.order == membership::DataOrder::kNewer) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "the archive shows a newer cluster, which a failover has made, in timeline ", other.name,
-          ". If that cluster runs, start this member with an empty data directory. If "
-          "it is lost, `etcddutl backup restore` keeps its writes, and `etcddutl "
-          "failover --ignore-archive` gives them up. A restore counts like a failover"));
-    }
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the archive shows a second cluster with the same past, in timeline ", other.name,
-        ". Both have gone on, and nothing orders the two. To keep this member's data, stop that "
-        "cluster and run `etcddutl failover --ignore-archive`. To keep the other's, join it, or "
-        "run `etcddutl backup restore --timeline ",
-        other.name, "`"));
+    return absl::FailedPreconditionError(
+        other.order == membership::DataOrder::kNewer
+            ? "the archive shows a newer cluster, which a failover has made, in timeline " +
+                  other.name
+            : "the archive shows a second cluster with the same past, in timeline " + other.name +
+                  ". Both have gone on, and nothing orders the two");
   }
   for (const SurveyedPeer& peer : peers) {
     if (peer.data != membership::DataStatus::kReplaced ||
         !HasSameHistory(FormerData(record), peer) || record.removed_ids.contains(peer.member_id)) {
       continue;
     }
-    return absl::FailedPreconditionError(
-        peer.Label() +
-        " has seen a newer cluster, which a failover has made. If that cluster is lost, "
-        "`etcddutl failover --ignore-archive` gives up its writes");
+    return absl::FailedPreconditionError(peer.Label() +
+                                         " has seen a newer cluster, which a failover has made");
   }
   return absl::OkStatus();
 }

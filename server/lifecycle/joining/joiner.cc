@@ -14,6 +14,7 @@
 #include "server/base/status_macros.h"
 #include "server/base/text/utf8.h"
 #include "server/datadir/directory_id.h"
+#include "server/health/advice.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/membership/join_key.h"
 #include "server/membership/legacy_answers.h"
@@ -437,9 +438,7 @@ class Joiner {
       if (reply.ok() && absl::StripAsciiWhitespace(reply->body) == token_) return absl::OkStatus();
     } while (host_.clock().Monotonic() < end && host_.Wait(kRetryInterval));
     return absl::FailedPreconditionError(
-        "this process is not reached at its peer URLs. If it is the member that was added, start "
-        "it "
-        "with an empty data directory");
+        absl::StrCat("this process is not reached at its peer URLs. See ", server::kPageOnRepairs));
   }
 
   server::Host& host_;

@@ -7,12 +7,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/base/log.h"
+#include "server/health/advice.h"
 
 namespace etcdd::joining {
 namespace {
 
 using membership::Member;
 using server::Config;
+using server::Remedy;
 using enum Action;
 
 constexpr char kFirstInstallAdvice[] =
@@ -23,11 +25,8 @@ std::string OwnUrls(const Config& config) {
   return absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ",");
 }
 
-std::string HowToAdd(const Config& config) {
-  return absl::StrCat("move ", config.data_dir, config.wal_dir.empty() ? "" : " and ",
-                      config.wal_dir, " away, run `etcdctl member add ", config.name,
-                      " --peer-urls=", OwnUrls(config),
-                      "`, and start the member with the variables that it prints");
+std::string HowToJoin(const Config& config, Remedy remedy, std::optional<uint64_t> listed_id = {}) {
+  return ". To join the cluster again, " + Advice(remedy, SetupOf(config, listed_id));
 }
 
 // What each peer has said that does not help.
@@ -62,8 +61,8 @@ Step AsListed(const Config& config, const View& view, size_t at, const Member& l
     if (config.IsAuto()) return {kTakeNewId};
     return {kStop, absl::StrCat("member ", base::LogId(listed.id),
                                 " has run with other files than those in ", config.data_dir,
-                                ". If this is a copy, do not start it. ",
-                                HowToReplace(config, listed.id))};
+                                ". If this is a copy, do not start it",
+                                HowToJoin(config, Remedy::kJoinAgain, listed.id))};
   }
   if (view.self.id_is_from_repair || view.self.files != OldFiles::kNone) return {kJoin, "", {}, at};
   if (listed.is_learner || listed.name.empty()) return {kJoinAsAdded, "", {}, at};
@@ -87,25 +86,25 @@ Step AsListed(const Config& config, const View& view, size_t at, const Member& l
 Step ReplaceDamaged(const Config& config, const View& view) {
   if (!view.has_asked) return {kAsk};
   const auto why = [](const absl::Status* refusal) {
-    return absl::StrCat("It is not repaired: ", refusal->message(), ". ");
+    return absl::StrCat("It is not repaired: ", refusal->message());
   };
-  const std::string how_to_replace = HowToReplace(config, view.self.former_id);
   if (const auto* removed = Refusal(view, absl::StatusCode::kNotFound)) {
-    return {kTakeAsRemoved, absl::StrCat(why(removed), "To add it again, ", HowToAdd(config))};
+    return {kTakeAsRemoved, why(removed) + HowToJoin(config, Remedy::kReplaceMember)};
   }
   if (const auto* taken = Refusal(view, absl::StatusCode::kAlreadyExists)) {
     return {config.IsAuto() ? kTakeAsRemoved : kStop,
-            absl::StrCat(why(taken), config.data_dir,
-                         " is a copy; do not start it. If the member's own directory is lost, use "
-                         "`etcdctl member remove` and `etcdctl member add`")};
+            absl::StrCat(why(taken), ". ", config.data_dir,
+                         " is a copy; do not start it. If the member's own directory is lost, see ",
+                         server::kPageOnReplacing)};
   }
   if (const auto* refused = Refusal(view, absl::StatusCode::kFailedPrecondition)) {
-    return GiveUp(config, why(refused) + how_to_replace);
+    return GiveUp(config, absl::StrCat(why(refused), ". See ", server::kPageOnRepairs));
   }
   const auto is_unable = [](const Peer& peer) { return absl::IsUnimplemented(peer.refusal); };
   if (!std::ranges::all_of(view.peers, is_unable)) return {kWait, Problems(view)};
-  return GiveUp(config, absl::StrCat("No other member can replace this one (", Problems(view),
-                                     "). ", how_to_replace));
+  return GiveUp(config,
+                absl::StrCat("No other member can replace this one (", Problems(view), ")",
+                             HowToJoin(config, Remedy::kReplaceMember, view.self.former_id)));
 }
 
 // Without `auto`, a repair's id that no cluster lists.
@@ -113,10 +112,9 @@ Step AwaitRepairedId(const Config& config, const View& view) {
   if (std::ranges::none_of(view.peers, &Peer::is_current)) {
     return {kWait, absl::StrCat("no member has caught up with its cluster; ", Problems(view))};
   }
-  return {kStopAsRemoved,
-          absl::StrCat("a repair has made this member ", base::LogId(view.self.id),
-                       ", which has been permanently removed from the cluster. To add it ",
-                       "again, ", HowToAdd(config))};
+  return {kStopAsRemoved, absl::StrCat("a repair has made this member ", base::LogId(view.self.id),
+                                       ", which has been permanently removed from the cluster",
+                                       HowToJoin(config, Remedy::kJoinAgain))};
 }
 
 // With `auto` no operator says that this is the id's first start. A peer that lags may have missed
@@ -165,8 +163,10 @@ Step AskIfMeant(const Config& config, const View& view) {
 // Why the archive, or the flag to restore it, rules out an empty cluster. Empty: neither does.
 std::string ArchiveObjection(const Config& config, const absl::Status& archive) {
   if (absl::IsAlreadyExists(archive)) {
-    return "all members are empty, but --backup-url holds a backup. Mount their disks again. If "
-           "those are lost, give --backup-restore-if-empty. For an empty cluster, give another URL";
+    return "all members are empty, but --backup-url holds a backup. Mount their disks again, or if "
+           "those are lost, " +
+           Advice(Remedy::kRestoreAtStart, SetupOf(config)) +
+           ". For an empty cluster, give another URL";
   }
   if (!archive.ok()) {
     return absl::StrCat("it cannot tell whether --backup-url holds a backup: ", archive.message(),
@@ -241,7 +241,9 @@ Step Found(const Config& config, const View& view) {
   }
   if (!view.self.other_data.empty()) {
     return {kWait, absl::StrCat("its volume holds other data in ", view.self.other_data,
-                                ". Correct --data-dir, or move that data away")};
+                                ". Correct --data-dir, or stop the members and move that data out "
+                                "of the volume. It also makes "
+                                "etcd's etcdutl refuse a restore")};
   }
   if (config.standby) {
     if (!view.archive.has_value()) return {kReadArchive};
@@ -292,24 +294,25 @@ Step NextStep(const Config& config, const View& view) {
     if (MayTakeUnusedId(config, view, view.peers[at])) return {kJoinAsAdded, "", {}, at};
   }
   if (!config.IsAuto()) {
-    if (self.files == OldFiles::kRemoved) return {kStopAsRemoved, self.removal + self.way_back};
+    if (self.files == OldFiles::kRemoved)
+      return {kStopAsRemoved, self.removal + HowToJoin(config, Remedy::kJoinAgain)};
     return {kStop, absl::StrCat("no member of cluster ", base::LogId(self.cluster_id),
                                 " lists a new member at ", OwnUrls(config),
                                 ". Start the other members, and see `etcdctl member list`; ",
                                 Problems(view))};
   }
-  if (!clusters.empty())
-    return {kWait, "the cluster has not added it; " + Problems(view) + self.way_back};
+  if (!clusters.empty()) {
+    // The refusal after an operator's removal has its own remedy.
+    const bool was_left = self.is_told_of_removal && !Refusal(view, absl::StatusCode::kNotFound);
+    return {kWait, absl::StrCat("the cluster has not added it; ", Problems(view),
+                                was_left ? HowToJoin(config, Remedy::kJoinAgain) : "")};
+  }
   if (self.files == OldFiles::kNone) return Found(config, view);
-  return {kWait, absl::StrCat("no member of its cluster answers. If that was forced or restored, ",
-                              "move ", config.data_dir, " away; it may hold newer writes",
-                              self.way_back, ". ", Problems(view))};
-}
-
-std::string HowToReplace(const Config& config, uint64_t id) {
-  return absl::StrCat("To replace the member, run `etcdctl member remove ",
-                      id == 0 ? "ID` (see `etcdctl member list`)" : base::LogId(id) + "`", ", ",
-                      HowToAdd(config));
+  return {kWait,
+          absl::StrCat("no member of its cluster answers; ", Problems(view),
+                       ". If a failover or a restore has replaced that cluster, ",
+                       Advice(Remedy::kJoinAgain, SetupOf(config)),
+                       ". If no other cluster is to go on, see ", server::kPageOnQuorumLoss)};
 }
 
 }  // namespace etcdd::joining

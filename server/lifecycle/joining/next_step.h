@@ -33,7 +33,7 @@ struct Self {
   bool id_is_from_repair = false;
   uint64_t empty_log_id = 0;  // it has a log under this id, with no entry yet; 0: none
   std::string removal;        // with OldFiles::kRemoved, the error that has reported the removal
-  std::string way_back;       // sentences on how to undo that removal; empty: nothing can
+  bool is_told_of_removal = false;  // by a peer, as after a failover; its log does not show it
   std::vector<std::vector<std::string>> others;  // peer URLs from its files
   std::string other_data;                        // as DirectoryState::other_data
   uint64_t former_cluster_id = 0;                // of the files that it has given up; 0: none
@@ -98,9 +98,5 @@ struct Step {
 };
 
 Step NextStep(const server::Config& config, const View& view);
-
-// Returns a sentence for an error message, with the commands that replace this member. Pass 0 if
-// its `id` is not known.
-std::string HowToReplace(const server::Config& config, uint64_t id);
 
 }  // namespace etcdd::joining

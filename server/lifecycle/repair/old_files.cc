@@ -20,6 +20,7 @@
 #include "server/datadir/member_log.h"
 #include "server/datadir/owner.h"
 #include "server/datadir/set_aside.h"
+#include "server/health/advice.h"
 #include "server/lifecycle/joining/joiner.h"
 #include "server/start/stop_reason.h"
 #include "wal/wal.h"
@@ -27,7 +28,7 @@
 namespace etcdd::repair {
 namespace {
 
-using joining::HowToReplace;
+using server::Remedy;
 
 class OldFiles {
  public:
@@ -73,13 +74,25 @@ class OldFiles {
     return absl::FailedPreconditionError(absl::StrCat(damage_.found, ". ", why, ". ", remedy));
   }
 
+  std::string HowToDelete(const std::string& mark) const {
+    server::Setup setup = SetupOf(config_);
+    setup.mark = mark;
+    return Advice(Remedy::kDeleteMark, setup);
+  }
+
+  absl::Status WalIsMissing(const std::string& if_lost) const {
+    return Refusal(
+        absl::StrCat("If the disk of ", dir_.WalDir(), " is not mounted, or --wal-dir ",
+                     "is wrong, mend that and start the member again: nothing was changed"),
+        "If the disk is lost, " + if_lost);
+  }
+
   absl::Status CheckNotCopied(const server::Owner& owner) const {
     const std::string& last_dir = owner.place.data_dir;
     if (!last_dir.empty() && last_dir != host_.Locate(dir_.root()).path) {
       return Refusal(absl::StrCat("This may be a copy: member ", base::LogId(owner.member_id),
                                   " last ran in ", last_dir),
-                     absl::StrCat("If you have moved the directory, run `rm ",
-                                  server::OwnerPath(dir_), "` and start the member again"));
+                     "If you have moved the directory, " + HowToDelete(server::OwnerPath(dir_)));
     }
     return absl::OkStatus();
   }
@@ -91,19 +104,18 @@ class OldFiles {
     if (log.ok())
       return Refusal("The log is whole when it is read again", "Start the member again");
     if (!server::PartDamagedBy(log).has_value()) return log;
-    if (!wal::Wal::Exists(fs_, dir_.WalDir())) {
-      return Refusal(
-          absl::StrCat("If the disk of ", dir_.WalDir(), " is not mounted, or --wal-dir is wrong, ",
-                       "mend that and start the member again: nothing was changed"),
-          HowToReplace(config_, owner.has_value() ? owner->member_id : 0));
-    }
+    const std::string join =
+        Advice(Remedy::kJoinAgain, SetupOf(config_, owner.has_value() ? owner->member_id : 0));
+    if (!wal::Wal::Exists(fs_, dir_.WalDir())) return WalIsMissing(join);
     if (!owner.has_value()) {
-      return Refusal("No readable file says which member this is", HowToReplace(config_, 0));
+      return Refusal("No readable file says which member this is", "To replace it, " + join);
     }
     ETCDD_RETURN_IF_ERROR(CheckNotCopied(*owner));
     const absl::Status place = server::CheckLogPlace(host_, dir_, *owner);
-    if (!place.ok()) return Refusal("Nothing was changed", place.message());
-    return *owner;
+    if (place.ok()) return *owner;
+    return Refusal(place.message(),
+                   "Correct --wal-dir or mount the disk; only if you have moved the log, " +
+                       HowToDelete(server::OwnerPath(dir_)));
   }
 
   absl::Status ReadOwner() {
@@ -161,11 +173,7 @@ class OldFiles {
     ETCDD_RETURN_IF_ERROR(CheckNotCopied(owner));
     if (lost_->kind == server::LostDisk::Kind::kWal &&
         !server::CheckLogPlace(host_, dir_, owner).ok()) {
-      return Refusal(
-          absl::StrCat("If the disk of ", dir_.WalDir(), " is not mounted, or --wal-dir is wrong, ",
-                       "mend that and start the member again: nothing was changed"),
-          absl::StrCat("If the disk is lost, mount an empty one in its place. To go on without ",
-                       "it, move the content of ", dir_.root(), " away"));
+      return WalIsMissing("mount an empty one in its place, and start the member");
     }
     damage_.member_id = owner.member_id;
     damage_.cluster_id = owner.cluster_id;
@@ -173,7 +181,7 @@ class OldFiles {
         kWarn,
         "one disk of this member lacks its files; mount it if it is not lost. Once the others "
         "have a quorum, the member joins them again and sets its remaining files aside. If "
-        "all members have lost a disk, restore the backup with --set-aside-old-data",
+        "all members have lost a disk, restore the backup",
         {{"error", damage_.found}});
     return server::NoteLostBootstrapId(fs_, dir_);
   }
@@ -195,15 +203,7 @@ class OldFiles {
     self.id = damage_.removed ? 0 : damage_.new_id;
     self.id_is_from_repair = self.id != 0;
     self.removal = damage_.found;
-    if (is_told_of_removal_) {
-      self.way_back = absl::StrCat(
-          ". To join the cluster that went on, stop this member, move its data away with `etcddutl "
-          "set-aside --data-dir ",
-          dir_.root(), config_.wal_dir.empty() ? "" : " --wal-dir ", config_.wal_dir,
-          "`, and start it. To take a failover back and lose its writes, set the failed-over "
-          "member aside instead, run `rm ",
-          server::DamageNotePath(dir_), "`, and restart this member");
-    }
+    self.is_told_of_removal = is_told_of_removal_;
     self.others = damage_.others;
     return self;
   }
@@ -252,8 +252,7 @@ class OldFiles {
                                 ", which no repair has replaced"),
                    lost_.has_value()
                        ? "Correct --data-dir and --wal-dir, or mount this member's disks"
-                       : absl::StrCat("Run `rm ", server::DamageNotePath(dir_),
-                                      "` and start the member again"));
+                       : "To go on with them, " + HowToDelete(server::DamageNotePath(dir_)));
   }
 
   absl::Status Remove(const server::JoinedCluster& cluster) {
@@ -271,7 +270,7 @@ class OldFiles {
     const std::string mark = server::RestoredMarkPath(dir_);
     if (fs_.Exists(mark)) {
       return Refusal("Its data was restored and has not served yet",
-                     absl::StrCat("To set it aside, run `rm ", mark, "`"));
+                     "To set it aside, " + HowToDelete(mark));
     }
     if (config_.auto_repair) return absl::OkStatus();
     return Refusal("Its data stays", "To set it aside, give --auto-repair=true");

@@ -21,6 +21,7 @@
 #include "server/datadir/bootstrap_id_file.h"
 #include "server/datadir/member_log.h"
 #include "server/datadir/owner.h"
+#include "server/health/advice.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/lifecycle/joining/next_step.h"
 #include "server/lifecycle/repair/old_files.h"
@@ -34,9 +35,9 @@
 namespace etcdd::repair {
 namespace {
 
-using joining::HowToReplace;
 using server::Config;
 using server::DamagedPart;
+using server::Remedy;
 
 // Another member may take at least so long to answer, and an image to grow.
 constexpr absl::Duration kAnswerWaitMin = absl::Seconds(5);
@@ -57,25 +58,6 @@ server::PeerUrls OthersIn(const Config& config) {
     if (listed.name != config.name) urls.push_back(UrlTexts(listed.peer_urls));
   }
   return urls;
-}
-
-std::string FlagIfSet(const char* name, const std::string& value) {
-  return value.empty() ? "" : absl::StrCat(" --", name, " ", base::ShellWord(value));
-}
-
-// For a member that is alone, whatever --initial-cluster still lists.
-std::string HowToRestore(const Config& config) {
-  const std::vector<server::Url>& urls = config.initial_advertise_peer_urls;
-  return absl::StrCat(
-      "Restore the archive with `etcddutl backup restore ", base::ShellWord(config.backup.url),
-      FlagIfSet("key-file", config.backup.key_file), FlagIfSet("data-dir", config.data_dir),
-      FlagIfSet("wal-dir", config.wal_dir), FlagIfSet("name", config.name),
-      FlagIfSet("initial-advertise-peer-urls", absl::StrJoin(UrlTexts(urls), ",")),
-      FlagIfSet("initial-cluster", server::InitialClusterText({{config.name, urls}})),
-      " --set-aside-old-data`",
-      config.backup.url.starts_with("s3:") ? " and the member's AWS_* variables or --env-file" : "",
-      ", and start the member. That keeps the damaged files, and prints the time of the last ",
-      "restored write; later writes were not uploaded. If the archive lacks too much: ");
 }
 
 class Repairer {
@@ -175,31 +157,31 @@ void Repairer::AddFormerOthers() {
 }
 
 absl::Status Repairer::Alone() const {
-  const std::string dirs = base::ShellWord(dir_.root()) + FlagIfSet("wal-dir", config_.wal_dir);
+  const server::Setup setup = SetupOf(config_);
   // A read-only archive may be that of another cluster.
   const bool has_archive = !config_.backup.url.empty() && !config_.backup.is_read_only;
-  return absl::FailedPreconditionError(
-      absl::StrCat(damage_.found, ". There is no other member to copy the state from. ",
-                   has_archive ? HowToRestore(config_) : "", "`etcddutl check ", dirs,
-                   "` lists what is damaged, `etcddutl salvage ", dirs,
-                   " --to NEW` saves what is whole", has_archive ? "" : "; or restore a backup"));
+  return absl::FailedPreconditionError(absl::StrCat(
+      damage_.found, ". There is no other member to copy the state from. ",
+      has_archive ? "To get all uploaded writes back, " + Advice(Remedy::kRestoreAlone, setup)
+                  : "To save what is readable, " + Advice(Remedy::kSalvage, setup),
+      " (docs/damage.md has the other ways)"));
 }
 
 absl::Status Repairer::TurnedOff() {
   const std::optional<server::Owner> owner = server::FindOwner(fs_, dir_).value_or(std::nullopt);
   return absl::FailedPreconditionError(absl::StrCat(
-      damage_.found, ". Nothing is repaired, because of --auto-repair=false. `etcddutl check ",
-      dir_.root(), "` lists what is damaged. To repair it, start the member once with ",
-      "--auto-repair=true. ", HowToReplace(config_, owner.has_value() ? owner->member_id : 0)));
+      damage_.found,
+      ". Nothing is repaired, because of --auto-repair=false. Start the member once ",
+      "with --auto-repair=true; or, if it has peers and its files are to stay, ",
+      Advice(Remedy::kJoinAgain, SetupOf(config_, owner.has_value() ? owner->member_id : 0))));
 }
 
 absl::Status Repairer::JustRestored() const {
   return absl::FailedPreconditionError(absl::StrCat(
       damage_.found, ". Nothing is repaired: ", dir_.root(),
-      " was restored from a backup, salvaged or imported, and has not served yet. If the other ",
-      "members still run the former cluster, stop all members, restore all, and then start them. ",
-      "To take the state of the others in place of these files, run `rm ",
-      server::RestoredMarkPath(dir_), "` and start the member again"));
+      " was restored from a backup, salvaged or imported, and has not served yet. Restore it again "
+      "(",
+      server::kPageOnRestoring, "), or replace the member (", server::kPageOnReplacing, ")"));
 }
 
 absl::Status Repairer::RemoveStorage(const server::LogFacts& log) {
@@ -308,7 +290,7 @@ absl::StatusOr<server::PeerUrls> Repairer::FindSenders(const server::LogFacts& l
       // A restore with the same names, URLs and token makes the same ids.
       if (has_served && listed != nullptr && listed->client_urls.empty()) {
         refusal_ = absl::StrCat(urls.front(), " has not seen this member run; it may have been ",
-                                "restored from a backup. ", HowToReplace(config_, log.member_id));
+                                "restored from a backup. See ", server::kPageOnRepairs);
       } else {
         senders.push_back(urls);
         if (listed != nullptr) listing.push_back(reply->sender);
@@ -318,7 +300,8 @@ absl::StatusOr<server::PeerUrls> Repairer::FindSenders(const server::LogFacts& l
   if (strangers == damage_.others.size()) {
     return absl::FailedPreconditionError(
         absl::StrCat(damage_.found, ". No other member of cluster ", base::LogId(log.cluster_id),
-                     " is left: ", refusal_, ". ", HowToReplace(config_, 0)));
+                     " is left: ", refusal_, ". To join the cluster that they are in, ",
+                     Advice(Remedy::kJoinAgain, SetupOf(config_, 0))));
   }
   // The state goes to the member's URLs, whoever has asked for it.
   ETCDD_RETURN_IF_ERROR(CheckNoTwin(host_, config_, self));

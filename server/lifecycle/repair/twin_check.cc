@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/base/log.h"
+#include "server/health/advice.h"
 #include "server/member/replacement.h"
 #include "server/membership/member.h"
 #include "server/membership/peer_members.h"
@@ -50,9 +51,8 @@ absl::Status CheckNoTwin(Host& host, const Config& config, const Owner& owner) {
   return absl::FailedPreconditionError(absl::StrCat(
       IdentityText(owner.cluster_id, owner.member_id), " runs already, at ",
       absl::StrJoin(owner.peer_urls, ","), ", so ", config.data_dir,
-      " is a copy of its directory. To add a member, run `etcdctl member add` and ",
-      "start with an empty directory. To read the copy, run `etcddutl snapshot export ",
-      config.data_dir, " FILE` and restore that"));
+      " is a copy of its directory. A new member needs an empty one (docs/membership.md). ",
+      "To make a snapshot file of the copy, ", Advice(Remedy::kExportSnapshot, SetupOf(config))));
 }
 
 }  // namespace etcdd::server

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "server/base/log.h"
+#include "server/health/advice.h"
 #include "server/member/local_member.h"
 
 namespace etcdd::server {
@@ -46,10 +47,8 @@ void Standbys::OnHashCompared(int64_t revision, bool differs) {
   compared_revision_ = revision;
   if (std::exchange(differs_, differs) == differs) return;
   if (differs) {
-    ETCDD_LOG(kError,
-              "this standby holds other data than the voters, and refuses requests; stop it, move "
-              "its data directory away, and start it again",
-              {{"revision", revision}});
+    ETCDD_LOG(kError, "this standby holds other data than the voters, and refuses requests",
+              {{"revision", revision}, {"see", kPageOnReplacing}});
   } else {
     ETCDD_LOG(kInfo, "this standby holds the voters' data again", {{"revision", revision}});
   }

@@ -80,8 +80,26 @@ class LeftoverTest(AccidentCase):
         for m, url in zip(members, (members[0].peer_url, OTHER_URL, OTHER_URL)):
             self.run_alone(m, url, writes=False)
         self.assert_whole(self.found(members))
-        self.assertTrue(os.listdir(f"{m.data_dir}/member.unused.1/wal"))
+        self.assertTrue(os.listdir(f"{m.data_dir}/member/member.unused.1/wal"))
+        self.assertEqual(os.listdir(m.data_dir), ["member"], "etcdutl can restore without it")
         self.is_silent(members)
+
+    def test_no_empty_cluster_forms_after_old_files_have_stopped_a_restore_script(self):
+        *others, m = members = self.found(self.planned(3))
+        kill(m)
+        self.assertEqual(utl("set-aside", "--data-dir", m.data_dir).returncode, 0)
+        shutil.rmtree(m.data_dir + "/member")
+        self.assert_whole([*others, m.launch()])  # it may still join
+        self.is_silent(members)
+        kill(*members)
+        for one in members:
+            shutil.rmtree(one.data_dir + "/member")
+        for _ in range(2):  # a restart does not forget it
+            launch(*members)
+            self.assert_waits(m, "member.replaced.1")
+            kill(*members)
+        shutil.rmtree(m.data_dir + "/member.replaced.1")
+        self.found(members)
 
     def test_machines_that_each_have_data_wait(self):
         first, second, moved = members = self.planned(3)

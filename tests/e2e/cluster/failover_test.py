@@ -114,15 +114,30 @@ class CommandTest(FailoverCase):
         kill(*members)
         self.fail_over(standby)
         self.assert_serves_alone(standby.launch(), had + BUMP)
-        note = f"{voter.data_dir}/member/etcdd.damaged"
-        self.assert_waits(voter.launch(), note)
+        self.assert_waits(voter.launch(), "etcddutl set-aside")
         kill(*members)
-        self.assert_waits(voter.launch(), f"rm {note}")
+        self.assert_waits(voter.launch(), "When the majority is lost")
         voter.kill()
         self.assert_refused(voter, "has removed it from its cluster")
         self.assertEqual(utl("check", voter.data_dir).returncode, 0)
-        os.remove(note)
-        self.assertEqual(self.write(voter.launch()), had + 1)
+        self.fail_over(voter, "--ignore-archive")
+        self.assertGreater(self.write(voter.launch()), had + BUMP + BUMP // 2)
+
+    def test_emptied_voters_whose_lists_lack_the_survivor_found_no_cluster(self):
+        *first, survivor = members = self.planned(3)
+        for m in first:
+            m.args.append("--initial-cluster=" + ",".join(f"{a.name}={a.peer_url}" for a in first))
+        self.found(first)
+        self.assert_whole([*first, survivor.launch()])
+        had = self.write(*members)
+        kill(*members)
+        self.fail_over(survivor)
+        self.assert_serves_alone(survivor.launch(), had + BUMP)
+        for m in first:
+            wipe(m)
+        launch(*first)
+        for m in first:
+            self.assert_waits(m, "dials this one")
 
     def test_of_two_stopped_members_that_have_failed_over_one_serves(self):
         voter, first, second = members = self.found(self.site(2))

@@ -52,7 +52,7 @@ class IdentityTest(repair_case.RepairCase):
         self.await_text(serving, MISMATCH)
         self.put_somewhere([serving], b"new", b"v")
         self.assertTrue(odd.alive())
-        self.assertIn("--force-new-cluster", odd.log_text())
+        self.assertIn("Two clusters run", odd.log_text())
         odd.kill()
         odd.args = [*odd.args, "--force-new-cluster"]
         odd.start()

@@ -67,14 +67,15 @@ class BrowserTest(ConsoleCase):
     def test_the_overview_follows_a_killed_leader_and_its_own_member(self):
         client = self.open()
         page = self.browser
-        page.sees("All is well; 1 member may fail.", "leader", "Continuous backup is off")
+        page.sees("All is well; the cluster can lose 1 member.", "leader",
+                  "Continuous backup is off")
         client.put(b"k", b"v")
         page.until("plot", lambda: " m0 " in page.one("canvas").get_attribute("aria-label"))
         client.alarm(action=1, member=client.status().header.member_id, alarm=1)
         page.sees("Requests fail", "The alarm NOSPACE is in force", "etcdctl alarm disarm")
         client.alarm(action=2, member=client.status().header.member_id, alarm=1)
         self.leader.kill()
-        page.sees("needs attention; no member may fail",
+        page.sees("needs attention; it cannot lose a member",
                   f"{self.leader.name}: The member does not answer")
         self.assertEqual(page.errors(), [])
         self.served_by.kill()

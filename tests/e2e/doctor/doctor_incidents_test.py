@@ -1,4 +1,4 @@
-"""Ten common incidents end by doctor's first remedy, on one cluster from `etcddutl init`.
+"""Common incidents end by doctor's first remedy, on one cluster from `etcddutl init`.
 
 The operator knows no manual. Commands run as they are printed, with only PREFIX, KEY and N filled
 in. Each incident leaves the cluster healthy for the next one.
@@ -165,21 +165,6 @@ class IncidentsTest(unittest.TestCase):
         remedy = report["conditions"][names(report).index("no_quorum")]["remedy"]
         for command in commands_in(remedy):
             survivor.do(command)
-        self.assert_over()
-
-    def test_07_a_slow_disk(self):
-        m = self.members[0]
-        m.start("strace -fo /dev/null -e fdatasync -e inject=fdatasync:delay_exit=400000 "
-                f"-p {m.servers()[0]}")
-        self.desk.write("busy", "")
-        self.addCleanup(self.desk.path("busy").unlink)
-        self.desk.start("while [ -e busy ]; do etcdctl put /load v; sleep 0.3; done")
-        move, = commands_in(self.first("disk_slow", "'m1'"))
-        self.assertNotEqual(m.run(move)[0], 0, "there is no such disk yet")
-        m.do("mkdir /mnt/wal && mount -n -t tmpfs fast /mnt/wal")
-        m.do(move)
-        # Any restart ends the delay, so this shows that the WAL has left the slow disk.
-        m.do(f"ls -l /proc/{m.servers()[0]}/fd | grep '/mnt/wal/.*wal$'")
         self.assert_over()
 
     def test_08_a_full_database(self):

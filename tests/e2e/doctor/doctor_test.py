@@ -33,7 +33,8 @@ class DoctorTest(DoctorCase):
         self.is_silent(asked)
         done = utl("doctor", "--endpoints", asked.endpoint)
         self.assertEqual(done.returncode, 0)
-        self.assertRegex(done.stdout, "^All is well; 1 member may fail. But a member that loses "
+        self.assertRegex(done.stdout, "^All is well; the cluster can lose 1 member. "
+                                      "But a member that loses "
                          "its disk does not come back, and there is no restore if all disks .*"
                          "\nMembers that may fail: 1\n  Evidence: 3 of 3 voters .*\n"
                          "A member that loses its disk comes back: no .m0, m1, m2: without .*\n"
@@ -49,7 +50,8 @@ class DoctorTest(DoctorCase):
         self.assertIn("\netcdd_failures_tolerated 0\n", fetch(asked.port, "/metrics")[2])
         done = utl("doctor", "--endpoints", f"{lost.endpoint},{asked.endpoint}")
         self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stdout, "^The cluster needs attention; no member may fail. A .*\n"
+        self.assertRegex(done.stdout, "^The cluster needs attention; "
+                                      "it cannot lose a member. A .*\n"
                          "Members that may fail: 0\n  Evidence: at most 2 of 3 .*\n.*\n.*\n"
                          "etcdd versions: m[01] [^ ]+, m[01] [^ ]+\nThe last hour:\n(.+\n)+\n"
                          f"WARNING member_unreachable on m2 since {condition['since']}\n"
@@ -224,9 +226,18 @@ class DoctorTest(DoctorCase):
             self.report_where(lambda report: report["rejoin"]["answer"] == "yes", asked)
             cluster.stop()
 
+    def beside_a_learner(self, url):
+        """doctor promises no restore from the machine of the only member."""
+        m = self.member(f"--backup-url={url}").start()
+        report = self.report_where(lambda said: said["restore"]["answer"] == "no", m)
+        self.assertIn("elsewhere on its machine", report["restore"]["reason"])
+        self.client(m).MemberAdd(api.message("MemberAddRequest")(
+            peerURLs=[f"http://127.0.0.1:{member.free_port()}"], isLearner=True), timeout=20)
+        return m
+
     def test_both_ends_of_the_period_restore_around_a_write_of_unknown_time(self):
         share = pathlib.Path(self.other_disk(), "share")
-        m = self.member(f"--backup-url=file://{share}").start()
+        m = self.beside_a_learner(f"file://{share}")
         self.report_where(promises_restore, m)
         away = share.rename(share.with_name("away"))
         share.symlink_to("/dev/null")
@@ -246,7 +257,7 @@ class DoctorTest(DoctorCase):
 
     def test_the_period_of_a_busy_member_is_in_whole_seconds(self):
         url = f"file://{self.other_disk()}"
-        m = self.member(f"--backup-url={url}").start()
+        m = self.beside_a_learner(url)
         client = self.client(m)
         report = self.report_where(lambda report: client.put(b"k", b"") and all(
             re.fullmatch(r"[^.]+Z", report["restore"][end]) for end in ("from", "to")), m)

@@ -64,7 +64,7 @@ class UsageCase(BackupTest, ProcessesTest):
             stdin=subprocess.DEVNULL if answer is None else terminal, capture_output=True,
             text=True, timeout=PATIENCE_SECONDS, check=False)
         self.assertEqual(ended.returncode, code, ended.stderr)
-        return ended.stderr
+        return ended.stderr.removeprefix(f"Cluster to change: {of.endpoint}\n")
 
     def level(self, of):
         return call(self.client(of), "Quota/List").feature_level

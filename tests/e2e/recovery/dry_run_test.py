@@ -84,6 +84,23 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
         self.is_green(back)
         self.assertEqual(self.keys(back), {b"precious"})
 
+    def test_a_disk_that_was_rolled_back_gets_its_writes_back(self):
+        one = self.archiving()
+        self.put(one, b"old")
+        one.terminate()
+        shutil.copytree(one.data_dir, self.path("image"))
+        self.put(one.start(), b"later")
+        one.terminate()
+        shutil.rmtree(one.data_dir)
+        shutil.move(self.path("image"), one.data_dir)
+        report = self.report_where(lambda said: "lost-writes" in str(said), one.start())
+        self.assertIn("restart all clients", str(report))
+        self.tool("backup", "lost-writes", self.url, "--put-back", "--endpoints", one.endpoint)
+        self.assertEqual(self.follow_remedy(one, "backup_not_restorable"),
+                         ["lost-writes", "accept-loss"])
+        self.is_green(one)
+        self.assertEqual(self.keys(one), {b"old", b"later"})
+
     def test_an_archive_on_the_members_own_disk_is_reported(self):
         one = self.archiving()
         self.assertIn("same disk", str(self.is_silent(one)["member_notes"]))

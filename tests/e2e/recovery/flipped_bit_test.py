@@ -102,12 +102,12 @@ class FlippedBitTest(ArchiveTest):
         if self.until("data, or an exit", lambda: serves() if m.alive() else "exit") != "exit":
             return "none", ""
         advice = m.log()[-1]["error"]
-        command = re.search(r"`etcddutl ((backup restore|salvage) [^`]+)`", advice)
+        command = re.search(r"`etcddutl ((restore|salvage) [^`]+)`", advice)
         self.assertTrue(command, advice)
         words = shlex.split(command[1])
         if command[2] == "salvage":
             return "salvage", self.salvage(m, words[:-1])
-        self.utl(*words)
+        self.utl(*words, "--yes")
         m.start()
         return "restore", ""
 

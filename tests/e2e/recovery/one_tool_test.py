@@ -128,6 +128,29 @@ class RestoreTest(SettingsCase):
         states.append(self.served(self.path("other")))
         self.assertEqual(len({state[2] for state in states}), 4)
 
+    def test_an_archive_goes_above_the_old_data_even_if_that_is_set_aside(self):
+        self.m.terminate()
+        seen = 0
+        for sets_aside in False, False, True:
+            if sets_aside:
+                self.run_with_settings("set-aside")
+            said = self.run_with_settings("restore", "--yes", "-w", "json")
+            again = self.run_with_settings("restore", "--yes", "-w", "json")
+            self.assertEqual(again["raisedTo"], said["raisedTo"], "no client has seen the first")
+            self.assertGreater(said["raisedTo"], seen + 10**9)
+            seen = self.served(self.data)[1]  # it writes to no archive
+        self.assertIn(f"restore each with --raise-to {seen + 2 * 10**9}",
+                      self.run_with_settings("restore", "--raise-to", seen, "--yes", code=128))
+        self.assertIn("restart all clients",
+                      self.run_with_settings("restore", "--keep-revision", "--yes"))
+
+    def test_data_that_is_set_aside_can_be_checked_and_exported(self):
+        self.m.kill()
+        old = self.run_with_settings("set-aside").split()[-1]
+        self.assertIn("whole", self.tool("check", old))
+        self.tool("snapshot", "export", old, self.path("old.db"))
+        self.assertIn("whole: revision 3,", self.tool("check", self.path("old.db")))
+
     def test_a_snapshot_goes_above_the_archive(self):
         file = self.snapshot(2)
         self.m.terminate()
@@ -168,6 +191,21 @@ class EnvFileTest(SettingsCase):
         self.run_with_settings("snapshot", "export", self.path("out.db"))
         self.assertEqual(self.tool("hashkv", self.path("out.db")), self.tool("hashkv", self.data))
 
+    def test_no_target_is_guessed(self):
+        file = pathlib.Path(self.path("client.env"))
+        undo = ("undo", "--prefix", "/app/", "--revision", 2, "--yes", "--env-file", file)
+        line = f"ETCDCTL_ENDPOINTS={self.m.endpoint}\n"
+        for text, error in (("", "no variable"), ("ETCDCTL_API=3", "no endpoint"),
+                            ("ETCD_ENDPOINTS=a:1", "no endpoint"), ("# \\\n" + line, "line 1"),
+                            ("\n" + line[:-1] + "$A", "line 2"), ("export ETCD_NAME=a", "export")):
+            file.write_text(text, "utf-8")
+            process = self.launch(*undo)
+            self.assertIn(error, process.communicate()[1])
+            self.assertNotEqual(process.returncode, 0)
+        file.write_text("ETCD_NAME=a\nexport " + line, "utf-8")
+        self.assertIn("Cluster to change: " + self.m.endpoint, self.tool(*undo))
+        self.assertEqual(self.client(self.m).value(b"/app/k"), b"first")
+
     def test_undo_names_the_revisions_and_finds_the_archive(self):
         client = self.client(self.m)
         for number in range(9):
@@ -194,11 +232,11 @@ class QuestionTest(SettingsCase):
             self.addCleanup(os.close, end)
         return ends
 
-    def answer(self, words, text, script=()):
+    def answer(self, words, text):
         """Returns the exit code, and whether the command has asked."""
         keyboard, terminal = self.terminal()
         process = subprocess.Popen(
-            ["setsid", "--ctty", *script, backup_case.utl_binary(), *words, *self.settings],
+            ["setsid", "--ctty", backup_case.utl_binary(), *words, *self.settings],
             stdin=terminal, stdout=terminal, stderr=terminal)
         self.addCleanup(process.kill)
         os.write(keyboard, text + b"\n")
@@ -215,38 +253,40 @@ class QuestionTest(SettingsCase):
         self.assertEqual(self.answer(words, b"yes"), (0, True))
         self.assertNotEqual(state(), before)
 
+    def assert_asks_nothing(self, state, *words):
+        before = state()
+        self.assertEqual(self.answer(words, b"no"), (0, False))
+        self.assertNotEqual(state(), before)
+
     def test_a_stopped_member(self):
         file = self.snapshot(2)
         self.m.terminate()
-        self.assert_asks(pathlib.Path(file).read_bytes, "snapshot", "export", file)
-        for words in (("failover",), ("restore",), ("restore", file),
-                      ("backup", "restore", "--set-aside-old-data"),
-                      ("snapshot", "restore", file, "--set-aside-old-data"), ("set-aside",)):
+        self.assert_asks_nothing(pathlib.Path(file).read_bytes, "snapshot", "export", file)
+        self.assert_asks_nothing(lambda: files_in(self.data), "failover")
+        for words in ("restore",), ("restore", file):
             self.assert_asks(lambda: files_in(self.data), *words)
-
-    def test_a_script_that_inherits_a_terminal_is_not_asked(self):
-        self.m.terminate()
-        for words in ("failover",), ("backup", "restore", "--set-aside-old-data"), ("set-aside",):
-            self.assertEqual(self.answer(words, b"no", ("sh", "-c", '"$@"; exit', "sh")),
-                             (0, False))
+        for words in (("backup", "restore", "--set-aside-old-data"), ("set-aside", "--yes"),
+                      ("snapshot", "restore", file, "--set-aside-old-data"), ("set-aside",)):
+            self.assert_asks_nothing(lambda: files_in(self.data), *words)
 
     def test_the_removal_of_a_member(self):
         own = f"one={self.peer}"
         self.run_with_settings("resize", "--members",
                                f"{own},new=http://127.0.0.1:{member.free_port()}")
-        self.assert_asks(lambda: self.etcdctl("member", "list", endpoint=self.m.endpoint),
-                         "resize", "--members", own)
+        self.assert_asks_nothing(lambda: self.etcdctl("member", "list", endpoint=self.m.endpoint),
+                                 "resize", "--members", own)
 
     def test_the_archive(self):
         self.m.terminate()
         [old] = self.timelines()
         self.run_with_settings("restore", "--revision", 2, "--yes")
         new = self.archiving(data_dir=self.data)
-        self.assert_asks(lambda: pairs(self.client(new)),
-                         "backup", "lost-writes", "--put-back", "--endpoints", new.endpoint)
+        self.assert_asks_nothing(lambda: pairs(self.client(new)),
+                                 "backup", "lost-writes", "--put-back", "--endpoints", new.endpoint)
         new.terminate()
-        for words in ("accept-loss",), ("delete-timeline", "--timeline", old["name"], "--force"):
-            self.assert_asks(lambda: files_in(self.archive), "backup", *words)
+        self.assert_asks_nothing(lambda: files_in(self.archive), "backup", "accept-loss")
+        self.assert_asks(lambda: files_in(self.archive),
+                         "backup", "delete-timeline", "--timeline", old["name"], "--force")
 
 
 if __name__ == "__main__":

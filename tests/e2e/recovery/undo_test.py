@@ -42,6 +42,7 @@ class UndoCase(restore_case.RestoreTest):
         process = self.launch("undo", "--endpoints", of.endpoint, "--prefix", "/s/", "--revision",
                               revision, stdin=terminal)
         os.close(terminal)
+        self.assertIn("Cluster to change: " + of.endpoint, process.stderr.readline())
         self.assertIn("This changes", process.stderr.readline())
 
         def answer(text, code):

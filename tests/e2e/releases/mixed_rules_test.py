@@ -22,8 +22,7 @@ import mixed_case
 from chaos_case import STEADY_TICKS
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
 
-_WAITING = ("waiting for another member to say which release it runs; start the others, or use "
-            "--force-new-cluster if they are gone for good")
+_WAITING = "waiting for another member to say which release it runs; start the others"
 _ENABLE, _CANCEL = 1, 2
 
 

@@ -51,7 +51,7 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
         line = cluster.members[0].wait_for_log("alarm raised")
         self.assertEqual(line["quota-size-bytes"], QUOTA)
         self.assertGreater(line["db-size-bytes"], QUOTA * 0.9)
-        self.assertIn("etcdctl defrag", line["remedy"])
+        self.assertIn("A full database", line["remedy"])
 
         second.compact(second.get(b"k").header.revision, physical=False)
         self.assert_code(grpc.StatusCode.DEADLINE_EXCEEDED, "", self.defragment, third, 0.01)

@@ -169,7 +169,7 @@ class VolumesTest(backup_case.BackupTest, RepairCase):
         m, backup = self.source()
         mark = m.data_dir + "/member/snap/member.unfinished"
         open(mark, "w").close()
-        self.assert_stops(m, "rm " + mark)
+        self.assert_stops(m, "delete " + mark)
         self.assertIn("not empty",
                       self.utl("snapshot", "restore", backup, "--data-dir", m.data_dir, code=1))
 

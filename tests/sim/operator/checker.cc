@@ -38,6 +38,7 @@ void StoryChecker::Write(SimMember* member) {
   const std::string key = absl::StrCat("k", ++keys_);
   machines_.Put(member, key, [this, key, history = HistoryOf(member)](int64_t revision) {
     acknowledged_.insert(key);
+    watcher_ = {history, revision};
     if (histories_[history].writes.emplace(revision, key).second) return;
     Fail("one history uses a revision twice", absl::StrCat(revision));
   });
@@ -110,6 +111,32 @@ void StoryChecker::BeforeStart(SimMember* member) {
   if (member->settings().flags.force_new_cluster) disk.announced = acknowledged_;
 }
 
+void StoryChecker::AfterRestore() {
+  // Data that was set aside stays on its disk, and a story has one archive before its restore.
+  watcher_.must_be_told = true;
+  disks_.clear();
+}
+
+void StoryChecker::AfterRollback() {
+  for (auto& [member, disk] : image_.disks) disk.life = member->life();
+  disks_ = image_.disks;
+  histories_ = image_.histories;
+  watcher_ = {};  // the operator restarts it, as doctor and the guide say
+}
+
+// A watch at a compacted revision fails, and its client reads all keys again. Any other is silent.
+void StoryChecker::ResumeWatcher(SimMember* member) {
+  const mvcc::Store& store = member->server().store();
+  const bool is_told = watcher_.revision + 1 < store.compact_revision();
+  const Evidence& evidence = disks_[member].at_start;
+  if (!is_told && (watcher_.must_be_told || evidence.archived.contains(watcher_.history))) {
+    Fail("a watcher misses writes",
+         absl::StrCat("it resumes after ", watcher_.revision, " on ", member->name(),
+                      ", which is at ", store.revision()));
+  }
+  watcher_ = {HistoryOf(member), store.revision()};
+}
+
 void StoryChecker::CheckHolds(SimMember* member, const std::string& key, const char* kind) {
   if (!Holds(member, key)) Fail(kind, absl::StrCat(member->name(), " lacks ", key));
 }
@@ -145,6 +172,9 @@ void StoryChecker::CheckNewHistory(SimMember* member) {
          absl::StrCat(member->name(), " has ", revision, " after ", used));
   }
   if (member->server().raft_term() < disk.at_command.term) Fail("the term falls", member->name());
+  ResumeWatcher(member);
+  if (member == joining_ && IsOnlyMember(member))
+    Fail("advice creates an empty cluster", member->name());
   if (disk.is_forgotten) Fail("a forgotten failover takes over", member->name());
   // A failover is the operator's answer to a peer that hangs, and says that this may still run.
   if (disk.history != 0) disk.at_start.paused.clear();

@@ -34,6 +34,15 @@ class StoryChecker {
   void AfterCommand(SimMember* member, bool overrules);
   void BeforeStart(SimMember* member);
   void AfterSetAside(const SimMember* member) { disks_.erase(member); }
+  // The next history comes from `etcddutl restore`, which has read all disks.
+  void AfterRestore();
+  // Advice has sent the member to a cluster, or null.
+  void ExpectJoin(const SimMember* member) { joining_ = member; }
+  // The disks are copied while the members serve one history.
+  void AfterImage() { image_ = {disks_, histories_, history_count_}; }
+  // Whether no history has begun since then.
+  bool MayRollBack() const { return image_.history_count == history_count_; }
+  void AfterRollback();
   // Returns whether the member has a failover that is forgotten from now on.
   bool AfterDay(const SimMember* member) {
     return disks_[member].is_forgotten = disks_[member].is_prepared;
@@ -74,9 +83,22 @@ class StoryChecker {
     Evidence at_start;
   };
 
+  // It gets every acknowledged write. When a new history begins, it resumes there.
+  struct Watcher {
+    uint64_t history = 0;
+    int64_t revision = 0;
+    bool must_be_told = false;  // the command could read its history
+  };
+  struct Image {
+    std::map<const SimMember*, Disk> disks;
+    std::map<uint64_t, History> histories;
+    size_t history_count = 0;
+  };
+
   Evidence Gather(SimMember* member);
   void AddArchived(uint64_t own, Evidence* evidence);
   void CheckNewHistory(SimMember* member);
+  void ResumeWatcher(SimMember* member);
   void CheckHolds(SimMember* member, const std::string& key, const char* kind);
   void CheckPair(SimMember* member, SimMember* other);
   void CheckWaitsForWrites(SimMember* member);
@@ -90,6 +112,9 @@ class StoryChecker {
   uint64_t keys_ = 0;
   size_t history_count_ = 0;
   Evidence before_command_;
+  Watcher watcher_;
+  Image image_;
+  const SimMember* joining_ = nullptr;
 };
 
 }  // namespace etcdd::sim

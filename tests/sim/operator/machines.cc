@@ -1,16 +1,21 @@
 #include "tests/sim/operator/machines.h"
 
 #include <cstdio>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "server/backup/archive/local_record.h"
+#include "server/backup/replay/next_revision.h"
+#include "server/backup/replay/recovery_plan.h"
 #include "server/backup/replay/restore_member.h"
 #include "server/backup/replay/timeline_order.h"
 #include "server/base/check.h"
 #include "server/datadir/set_aside.h"
 #include "server/lifecycle/failover/command.h"
 #include "server/lifecycle/run_parts.h"
+#include "server/start/join.h"
 #include "tests/sim/backup/sim_archiver.h"
 
 namespace etcdd::sim {
@@ -77,27 +82,74 @@ MemberSettings Machines::SettingsOf(int index) {
   settings.attach = [this](SimMember* member) {
     const uint64_t fingerprint = 1 + static_cast<uint64_t>(member->index());
     return std::make_unique<SimArchiver>(
-        &scheduler_, member, SimArchiver::Setup{{}, bucket_.Open(), fingerprint, nullptr});
+        &scheduler_, member, SimArchiver::Setup{{}, buckets_.back().Open(), fingerprint, nullptr});
   };
   return settings;
 }
 
 void Machines::AddArchive(SimMember* member, server::RunParts* parts) {
-  parts->read_archived_history = ReaderOf(&bucket_);
+  parts->read_archived_history = ReaderOf(&buckets_.back());
   parts->read_archive = [this] {
     return Catalog().timelines.empty() ? absl::OkStatus() : absl::AlreadyExistsError("a backup");
   };
   parts->restore = [this, member](const server::BootstrapOptions& cluster) {
-    const auto store = bucket_.Open();
-    replay::ReplayOptions place = ReplayInMemory(store.get(), &member->disk(), &member->clock());
-    place.open_backend = [member](const std::string& path, const mvcc::BackendMemory&) {
-      return member->disk().OpenBackend(path);
-    };
-    return replay::RestoreFounder(place, member->settings().flags, cluster);
+    const auto store = buckets_.back().Open();
+    return replay::RestoreFounder(PlaceOf(member, store.get()), member->settings().flags, cluster);
   };
 }
 
-archive::Catalog Machines::Catalog() { return *archive::ReadCatalog(*bucket_.Open()); }
+replay::ReplayOptions Machines::PlaceOf(SimMember* member, objects::ObjectStore* store) {
+  replay::ReplayOptions place = ReplayInMemory(store, &member->disk(), &member->clock());
+  place.open_backend = [member](const std::string& path, const mvcc::BackendMemory&) {
+    return member->disk().OpenBackend(path);
+  };
+  return place;
+}
+
+bool Machines::RestoreFirstArchive(SimMember* first) {
+  const auto store = buckets_.front().Open();
+  const archive::Catalog catalog = *archive::ReadCatalog(*store);
+  if (catalog.timelines.empty()) return false;
+  const auto plan = replay::PlanRecovery(catalog, {.now = first->clock().Wall()});
+  if (!plan.ok()) return false;
+  const server::DataDir dir(kDataDir);
+  const auto choose = [&](SimMember* member, std::optional<int64_t> given) {
+    const int64_t on_disk = replay::HighestRevisionOnDisk(PlaceOf(member, store.get()), dir);
+    return replay::ChooseRevision(
+        {.on_disk = on_disk, .archived = replay::HighestRevision(catalog)}, given);
+  };
+  replay::RestorePoint point{plan->timeline, plan->target, *choose(first, std::nullopt)};
+  for (SimMember* const member : all_) {
+    // A refusal names the revision with which the operator begins again.
+    if (!choose(member, point.raise_to).ok()) point.raise_to = *choose(member, std::nullopt);
+  }
+  for (SimMember* const member : all_) {
+    const server::Config& flags = member->settings().flags;
+    backup::Offline offline;
+    offline.fs = &member->disk();
+    offline.clock = &member->clock();
+    backup::RestoreOptions options;
+    options.name = flags.name;
+    options.peer_urls = member->peer_urls();
+    options.others = server::OtherMembers(flags);
+    const auto aside = server::ReplaceMember(member->disk(), dir, [&](const server::DataDir& made) {
+      return replay::RestoreMember(point, PlaceOf(member, store.get()), offline, options, made)
+          .status();
+    });
+    ETCDD_CHECK_MSG(aside.ok(), aside.status().ToString());
+  }
+  return true;
+}
+
+archive::DryRun Machines::DryRunOf(SimMember* member) {
+  archive::Expectation expected;
+  expected.now = member->clock().Wall();
+  const auto record = archive::ReadLocalRecord(member->disk(), server::DataDir(kDataDir).SnapDir());
+  if (record.has_value()) expected.recorded_timeline = record->timeline;
+  return archive::MakeDryRun(*buckets_.back().Open(), expected);
+}
+
+archive::Catalog Machines::Catalog() { return *archive::ReadCatalog(*buckets_.back().Open()); }
 
 void Machines::SetList(SimMember* member, bool lists_all) {
   server::Config& flags = member->settings().flags;
@@ -126,7 +178,7 @@ void Machines::StartFailover(SimMember* member, bool ignores_archive) {
     server::FailoverRequest request;
     request.bump_revisions = kUsualBump;
     request.gives_up_others = ignores_archive;
-    if (layout_.has_archive) request.read_archive = ReaderOf(&bucket_);
+    if (layout_.has_archive) request.read_archive = ReaderOf(&buckets_.back());
     return server::RunFailoverCommand(
         host, member->settings().flags, request,
         {{},
@@ -135,27 +187,33 @@ void Machines::StartFailover(SimMember* member, bool ignores_archive) {
   });
 }
 
+void Machines::Call(SimMember* member, const char* method, const std::string& request,
+                    std::function<void(const std::string&)> on_reply) {
+  RequestOptions options;
+  options.method = method;
+  options.message = request;
+  options.on_message = [on_reply = std::move(on_reply)](const std::string& message,
+                                                        const Position&) { on_reply(message); };
+  member->requests().Start(std::move(options));
+}
+
 void Machines::Put(SimMember* member, const std::string& key,
                    std::function<void(int64_t)> acknowledged) {
   etcdserverpb::PutRequest put;
   put.set_key(key);
-  RequestOptions options;
-  options.method = "/etcdserverpb.KV/Put";
-  options.message = put.SerializeAsString();
-  options.on_message = [acknowledged = std::move(acknowledged)](const std::string& message,
-                                                                const Position&) {
-    etcdserverpb::PutResponse response;
-    ETCDD_CHECK(response.ParseFromString(message));
-    acknowledged(response.header().revision());
-  };
-  member->requests().Start(std::move(options));
+  Call(member, "/etcdserverpb.KV/Put", put.SerializeAsString(),
+       [acknowledged = std::move(acknowledged)](const std::string& message) {
+         etcdserverpb::PutResponse response;
+         ETCDD_CHECK(response.ParseFromString(message));
+         acknowledged(response.header().revision());
+       });
 }
 
 bool Machines::AreLinked(const SimMember* a, const SimMember* b) const {
   return !network_.IsCut(a->index(), b->index());
 }
 
-bool Machines::Says(const SimMember* member, const char* words) const {
+bool Machines::Says(const SimMember* member, const std::string& words) const {
   return absl::StrContains(TextOf(member), words);
 }
 

@@ -6,12 +6,15 @@
 // Confined to the simulator's thread.
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "server/backup/archive/catalog.h"
+#include "server/backup/archive/shipping/dry_run.h"
+#include "server/backup/replay/replay_options.h"
 #include "tests/server/backup/objects/memory_store.h"
 #include "tests/sim/operator/steps.h"
 #include "tests/sim/sim_member.h"
@@ -36,17 +39,27 @@ class Machines {
   void SetAside(SimMember* member);
   // Starts `etcddutl failover`.
   void StartFailover(SimMember* member, bool ignores_archive);
-  // `acknowledged` gets the revision. Requires: the member runs.
+  // `etcddutl restore` of the first archive on all machines, which begins with `first`.
+  // Returns false, and changes nothing, if that archive does not tell what to restore.
+  bool RestoreFirstArchive(SimMember* first);
+  // All members get another --backup-url, from their next start on.
+  void ChangeArchive() { buckets_.emplace_back(); }
+  // What doctor finds in the archive. Requires here and below: the member runs.
+  archive::DryRun DryRunOf(SimMember* member);
+  void Call(SimMember* member, const char* method, const std::string& request,
+            std::function<void(const std::string&)> on_reply);
+  // `acknowledged` gets the revision.
   void Put(SimMember* member, const std::string& key, std::function<void(int64_t)> acknowledged);
 
   bool AreLinked(const SimMember* a, const SimMember* b) const;
   // Whether the operator reads `words`: why the process waits, or what it printed before it ended.
-  bool Says(const SimMember* member, const char* words) const;
+  bool Says(const SimMember* member, const std::string& words) const;
   std::string TextOf(const SimMember* member) const;
 
  private:
   MemberSettings SettingsOf(int index);
   void AddArchive(SimMember* member, server::RunParts* parts);
+  replay::ReplayOptions PlaceOf(SimMember* member, objects::ObjectStore* store);
   std::string& OutputOf(const SimMember* member);
 
   const Layout& layout_;
@@ -54,7 +67,7 @@ class Machines {
   SimStrand world_{&scheduler_, nullptr};
   Trace trace_;
   SimNetwork network_;
-  objects::MemoryBucket bucket_;
+  std::deque<objects::MemoryBucket> buckets_{1};  // the members write to the last
   std::vector<std::unique_ptr<SimMember>> members_;
   std::vector<SimMember*> all_;
   std::vector<std::string> outputs_;  // of each machine's last process

@@ -2,14 +2,19 @@
 
 #include <algorithm>
 #include <functional>
+#include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "server/health/advice.h"
 #include "tests/sim/operator/checker.h"
 #include "tests/sim/operator/machines.h"
 
 namespace etcdd::sim {
 namespace {
+
+using server::Remedy;
 
 constexpr absl::Duration kStoryTick = absl::Milliseconds(100);
 // For an election, an upload, or a member to hear of another cluster.
@@ -47,11 +52,12 @@ class Operator {
   // False: the step has changed nothing.
   bool Take(const Step& step) {
     machines_.Note("== " + step.Text());
-    bool has_effect = step.verb == Verb::kAdvice && FollowAdvice();
+    bool has_effect = TakeOnAll(step.verb);
     for (SimMember* const member : all_) {
       if (step.Includes(layout_, member->index())) has_effect |= TakeOn(member, step);
     }
     if (has_effect) Settle();
+    checker_.ExpectJoin(nullptr);
     return has_effect;
   }
 
@@ -131,6 +137,63 @@ class Operator {
 
   // --- Steps ---
 
+  bool TakeOnAll(Verb verb) {
+    if (verb == Verb::kAdvice) return FollowAdvice();
+    if (verb == Verb::kRewind) return Rewind();
+    if (verb == Verb::kRollback) return RollBack();
+    if (verb != Verb::kImage || !IsWhole()) return false;
+    images_.clear();
+    for (SimMember* const member : all_) images_.push_back(member->disk().CopyFiles(kDataDir));
+    checker_.AfterImage();
+    return true;
+  }
+
+  // The members get a new archive, so the first one never shows the restored cluster.
+  bool Rewind() {
+    for (SimMember* const member : all_) machines_.Stop(member);
+    if (machines_.RestoreFirstArchive(all_.front())) {
+      checker_.AfterRestore();
+      ChangeArchive();
+    }
+    for (SimMember* const member : all_) Restart(member);
+    return true;
+  }
+
+  void ChangeArchive() {
+    machines_.ChangeArchive();
+    for (SimMember* const member : all_) Flags(member).backup = {};
+  }
+
+  bool RollBack() {
+    if (images_.empty() || !checker_.MayRollBack()) return false;
+    for (SimMember* const member : all_) {
+      Heal(member);
+      machines_.Stop(member);
+      member->disk().PutFiles(images_[static_cast<size_t>(member->index())]);
+    }
+    checker_.AfterRollback();
+    const archive::Catalog before = machines_.Catalog();
+    for (SimMember* const member : all_) Restart(member);
+    if (!layout_.has_archive || !Await([this] { return IsWhole(); })) return true;
+    const auto doctor_tells = [this] {
+      const archive::DryRun found =
+          Leader() == nullptr ? archive::DryRun() : machines_.DryRunOf(Leader());
+      return found.rival.has_value() && found.repeats_revisions;
+    };
+    const auto has_lost_writes = [this](const archive::Timeline& one) {
+      return one.BootstrapId() == HistoryOf(Leader()) &&
+             one.newest.revision > Leader()->server().store().revision();
+    };
+    if (std::ranges::any_of(before.timelines, has_lost_writes) && !Await(doctor_tells)) {
+      checker_.Fail("doctor hides a rollback", Reasons());
+    }
+    // The checker knows one past for each history, so the old archive is put away.
+    for (SimMember* const member : all_) machines_.Stop(member);
+    ChangeArchive();
+    for (SimMember* const member : all_) Restart(member);
+    return true;
+  }
+
   bool TakeOn(SimMember* member, const Step& step) {
     using enum Verb;
     const bool was_alive = member->alive();
@@ -181,6 +244,9 @@ class Operator {
         member->clock().JumpWall(absl::Hours(24));
         return checker_.AfterDay(member);
       case kAdvice:
+      case kRewind:
+      case kImage:
+      case kRollback:
         break;
     }
     return false;
@@ -238,16 +304,123 @@ class Operator {
     return true;
   }
 
-  // --- Advice: what the members and the command print, and doctor's remedies ---
+  // --- Advice: the remedies that members and commands print, and those of doctor ---
+
+  // The settings with which the member has printed the remedy; nullopt: it has not.
+  std::optional<server::Setup> Printed(SimMember* member, Remedy remedy) const {
+    for (const std::optional<uint64_t> id : {std::optional<uint64_t>(), {member->id()}, {0}}) {
+      for (const bool has_data : {true, false}) {
+        server::Setup setup = SetupOf(Flags(member), id);
+        setup.has_data = has_data;
+        if (machines_.Says(member, Advice(remedy, setup))) return setup;
+      }
+    }
+    return std::nullopt;
+  }
+
+  // Ends at the first step that fails.
+  bool Follow(SimMember* member, Remedy remedy, const server::Setup& setup) {
+    machines_.Note(absl::StrCat(member->name(), ": ", Advice(remedy, setup)));
+    return std::ranges::all_of(StepsOf(remedy, setup),
+                               [&](server::RemedyStep step) { return TakeStep(member, step); });
+  }
+
+  bool TakeStep(SimMember* member, server::RemedyStep step) {
+    using enum server::RemedyStep;
+    switch (step) {
+      case kStop:
+        machines_.Stop(member);
+        return true;
+      case kRemoveMember:
+        return RemoveFromCluster(member);
+      case kAddMember:
+        return AddToCluster(member);
+      case kTakeVariables:
+        return TakeVariables(member);
+      case kListMembers:
+        machines_.SetList(member, /*lists_all=*/true);
+        return true;
+      case kSetAside:
+        Empty(member);
+        checker_.ExpectJoin(member);
+        return true;
+      case kCompareWrites:  // the checker holds the command to what it announces
+        return true;
+      case kFailOver:
+      case kOverruleFailover:
+        return RunCommand(member, step == kOverruleFailover);
+      case kRestoreAtStart:
+        for (SimMember* const one : all_) {
+          Flags(one).backup.restores_if_empty = true;
+          Restart(one);
+        }
+        return true;
+      case kStart:
+        Restart(member);
+        return true;
+      case kRestoreAlone:
+      case kSalvage:
+      case kExportSnapshot:
+      case kDeleteMark:
+        break;
+    }
+    checker_.Fail("advice for corrupt files, which no story has", member->name());
+    return false;
+  }
+
+  // Returns whether the leader has answered with success.
+  bool AskLeader(const char* method, const std::string& request) {
+    const auto is_done = std::make_shared<bool>(false);
+    if (Leader() != nullptr)
+      machines_.Call(Leader(), method, request, [is_done](const auto&) { *is_done = true; });
+    return Await([is_done] { return *is_done; }, kReaction);
+  }
+
+  bool RemoveFromCluster(SimMember* member) {
+    if (Leader() == nullptr) return false;
+    for (const membership::Member& listed : Leader()->server().cluster().members()) {
+      if (!listed.HasAnyOf(member->peer_urls())) continue;
+      etcdserverpb::MemberRemoveRequest request;
+      request.set_id(listed.id);
+      return AskLeader("/etcdserverpb.Cluster/MemberRemove", request.SerializeAsString());
+    }
+    return true;
+  }
+
+  bool AddToCluster(SimMember* member) {
+    etcdserverpb::MemberAddRequest request;
+    request.add_peerurls(member->peer_urls().front());
+    request.set_islearner(Flags(member).IsAuto());
+    if (Leader() != nullptr) listed_ = Leader()->server().cluster().members();
+    return AskLeader("/etcdserverpb.Cluster/MemberAdd", request.SerializeAsString());
+  }
+
+  bool TakeVariables(SimMember* member) {
+    machines_.SetList(member, /*lists_all=*/false);
+    Flags(member).initial_cluster_state = "existing";
+    for (SimMember* const other : all_) {
+      const auto is_it = [other](const auto& one) { return one.HasAnyOf(other->peer_urls()); };
+      if (std::ranges::none_of(listed_, is_it)) continue;
+      Flags(member).initial_cluster.push_back(
+          {other->name(), Flags(other).initial_advertise_peer_urls});
+    }
+    return true;
+  }
 
   bool FollowAdvice() {
     if (IsWhole()) return false;
     machines_.Note("the members say:" + Reasons());
     if (SimMember* const leader = Leader()) return JoinAllTo(leader);
     for (SimMember* const member : all_) {
-      if (machines_.Says(member, "--backup-restore-")) return Restore(member);
-      if (!machines_.Says(member, "list only this member")) continue;
-      // The operator chooses the first of several clusters of one.
+      if (machines_.Says(member, server::kPageOnTimelines)) {
+        const std::string newest = machines_.Catalog().timelines.back().id.Name();
+        for (SimMember* const one : all_) Flags(one).backup.restore_timeline = newest;
+        return Follow(member, Remedy::kRestoreAtStart, {});
+      }
+      if (Printed(member, Remedy::kRestoreAtStart))
+        return Follow(member, Remedy::kRestoreAtStart, {});
+      if (!machines_.Says(member, "holds a cluster of one")) continue;
+      // The operator keeps the first of several clusters of one.
       JoinAllTo(member);
       Restart(member);
       return true;
@@ -259,24 +432,19 @@ class Operator {
     bool has_effect = false;
     for (SimMember* const member : all_) {
       if (member == kept) continue;
-      const bool is_second_cluster = member->running() && HistoryOf(member) != HistoryOf(kept);
-      if (is_second_cluster || machines_.Says(member, " away")) Empty(member);
-      if (member->alive()) continue;
-      Restart(member);
+      const server::Setup own = SetupOf(Flags(member), member->id());
+      if (const auto setup = Printed(member, Remedy::kJoinAgain)) {
+        Follow(member, Remedy::kJoinAgain, *setup);
+      } else if (member->running() && HistoryOf(member) != HistoryOf(kept)) {
+        Follow(member, Remedy::kJoinAgain, own);  // doctor reports two clusters
+      } else if (!member->alive()) {
+        Follow(member, Remedy::kStartMember, own);
+      } else {
+        continue;
+      }
       has_effect = true;
     }
     return has_effect;
-  }
-
-  bool Restore(SimMember* adviser) {
-    const bool names_timeline = machines_.Says(adviser, "--backup-restore-timeline");
-    for (SimMember* const member : all_) {
-      server::BackupConfig& backup = Flags(member).backup;
-      backup.restores_if_empty = true;
-      if (names_timeline) backup.restore_timeline = machines_.Catalog().timelines.back().id.Name();
-      Restart(member);
-    }
-    return true;
   }
 
   // Tries each member, and overrules a refusal only where that is offered and nothing else helps.
@@ -284,10 +452,11 @@ class Operator {
     for (const bool may_overrule : {false, true}) {
       for (SimMember* const member : all_) {
         if (machines_.Says(member, "this member is empty")) continue;
-        if (FailOver(member, /*overrules=*/false)) return true;
-        const bool overrules = may_overrule && machines_.Says(member, "--ignore-archive");
-        if (overrules && FailOver(member, /*overrules=*/true)) return true;
+        if (Follow(member, Remedy::kFailOver, SetupOf(Flags(member)))) return true;
+        const bool has_overruled = may_overrule && Printed(member, Remedy::kOverruleFailover) &&
+                                   Follow(member, Remedy::kOverruleFailover, {});
         Restart(member);
+        if (has_overruled) return true;
         Settle();
         if (Leader() != nullptr) return true;
       }
@@ -299,6 +468,8 @@ class Operator {
   Machines machines_;
   const std::vector<SimMember*>& all_ = machines_.all();
   StoryChecker checker_{&machines_};
+  std::vector<SimDisk::Files> images_;      // of each disk
+  std::vector<membership::Member> listed_;  // before the last `member add`
 };
 
 }  // namespace

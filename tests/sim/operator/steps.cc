@@ -18,7 +18,7 @@ struct VerbRow {
   bool for_all;
 };
 // In the order of Verb.
-constexpr std::array<VerbRow, 16> kVerbs = {{{"write", 5, false, false, true},
+constexpr std::array<VerbRow, 19> kVerbs = {{{"write", 5, false, false, true},
                                              {"stop", 5, true, true, true},
                                              {"start", 5, true, true, true},
                                              {"pause", 1, true, true, false},
@@ -30,6 +30,9 @@ constexpr std::array<VerbRow, 16> kVerbs = {{{"write", 5, false, false, true},
                                              {"overrule", 2, true, false, false},
                                              {"force", 1, true, false, false},
                                              {"restore", 1, false, true, true},
+                                             {"rewind", 2, false, false, true},
+                                             {"image", 2, false, false, true},
+                                             {"rollback", 2, false, false, true},
                                              {"alone", 3, true, false, false},
                                              {"list", 3, true, false, true},
                                              {"wait", 1, false, false, true},
@@ -38,7 +41,7 @@ constexpr std::array<VerbRow, 16> kVerbs = {{{"write", 5, false, false, true},
 const VerbRow& RowOf(Verb verb) { return kVerbs[static_cast<size_t>(verb)]; }
 
 std::vector<Step> StepsWith(Verb verb, const Layout& layout) {
-  if (verb == Verb::kRestore && !layout.has_archive) return {};
+  if ((verb == Verb::kRestore || verb == Verb::kRewind) && !layout.has_archive) return {};
   if ((verb == Verb::kAlone || verb == Verb::kList) && layout.has_standbys) return {};
   if (verb == Verb::kWait && layout.has_archive) return {};  // it would look like a wrong clock
   const VerbRow& row = RowOf(verb);

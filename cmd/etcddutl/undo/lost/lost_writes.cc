@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/terminal.h"
 #include "cmd/etcddutl/undo/kubernetes/object_graph.h"
@@ -63,16 +62,6 @@ absl::StatusOr<KeySet> DeletedSincePlan(const LostWritesFlags& flags, const Lost
   return deleted;
 }
 
-absl::Status ConfirmPutBack(const LostWritesFlags& flags, const LostPlan& lost, Cluster& cluster) {
-  if (!utl::WillAsk({.yes = flags.yes})) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(utl::Confirm({"This changes " + KeyCount(lost.plan.writes())}, {}));
-  ETCDD_ASSIGN_OR_RETURN(const KeySet deleted, DeletedSincePlan(flags, lost, cluster));
-  if (deleted.empty()) return absl::OkStatus();
-  return absl::AbortedError(
-      "a client has deleted some of these keys meanwhile. Nothing was changed; run the command "
-      "again");
-}
-
 absl::Status CheckNoneWasRevived(const LostWritesFlags& flags, const LostPlan& lost,
                                  Cluster& cluster) {
   ETCDD_ASSIGN_OR_RETURN(const KeySet deleted, DeletedSincePlan(flags, lost, cluster));
@@ -123,7 +112,6 @@ absl::Status LostWrites(const LostWritesFlags& flags, client::Client& client,
   Report report(is_json);
   absl::Status status = report.ShowPlan(lost->plan, LostWording(flags, *lost), warnings);
   const bool is_wanted = flags.put_back && lost->plan.writes() > 0;
-  if (status.ok() && is_wanted) status = ConfirmPutBack(flags, *lost, cluster);
   const bool is_applied = status.ok() && is_wanted;
   if (is_applied) status = WriteLostKeys(flags, *lost, objects, cluster, report);
   report.End(is_applied);

@@ -20,7 +20,6 @@ struct LostWritesFlags {
   std::optional<int64_t> branch_revision;
   std::string prefix;
   bool put_back = false;
-  bool yes = false;
   bool without_lease = false;
   bool include_unchecked = false;
   std::string scratch_dir;

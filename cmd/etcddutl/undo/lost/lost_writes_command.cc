@@ -42,7 +42,7 @@ void AddLostWritesCommand(CLI::App& backup, std::function<absl::Status()>& run) 
   command.add_option("--prefix", flags->prefix, "Only list and put back the keys with this prefix");
   command.add_flag("--put-back", flags->put_back,
                    "Repeat the lost writes to keys that the cluster has not changed since");
-  command.add_flag("--yes", flags->yes, kYesHelp);
+  command.add_flag("--yes", kUnusedYesHelp);
   command.add_flag("--without-lease", flags->without_lease,
                    "Also put back keys whose lease is gone. They get no lease and never expire");
   command.add_flag("--include-unchecked", flags->include_unchecked,
@@ -58,7 +58,7 @@ void AddLostWritesCommand(CLI::App& backup, std::function<absl::Status()>& run) 
           "URL is required: give it, or an --env-file or --config-file that sets the backup URL. "
           "Without an archive, give --old-data-dir and no --timeline");
     }
-    ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+    ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect(/*changes_data=*/flags->put_back));
     return undo::LostWrites(*flags, *client, connection.Form());
   };
   command.callback([work, &run] { run = work; });

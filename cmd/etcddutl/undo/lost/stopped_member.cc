@@ -1,7 +1,5 @@
 #include "cmd/etcddutl/undo/lost/stopped_member.h"
 
-#include <filesystem>
-#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -22,21 +20,6 @@ namespace etcdd::undo {
 namespace {
 
 using server::DataDir;
-
-absl::StatusOr<DataDir> LocateMember(base::FileSystem& fs, const std::string& path,
-                                     const std::string& wal_dir, const utl::ScratchDir& scratch) {
-  if (DataDir given(path, wal_dir); fs.Exists(given.VersionFile())) return given;
-  // A link gives a directory that was set aside its usual name.
-  DataDir linked(scratch.PathOf("linked"), wal_dir);
-  std::error_code error;
-  const std::filesystem::path target = std::filesystem::canonical(path, error);
-  if (!error) std::filesystem::create_directory(linked.root(), error);
-  if (!error) std::filesystem::create_directory_symlink(target, linked.MemberDir(), error);
-  if (!error && fs.Exists(linked.VersionFile())) return linked;
-  return absl::NotFoundError(absl::StrCat("cannot read the data of an etcdd member in ", path,
-                                          error ? ": " + error.message() : "",
-                                          ". Check --old-data-dir and its permissions"));
-}
 
 absl::Status CopyMember(const DataDir& from, const DataDir& to,
                         const replay::ReplayOptions& place) {
@@ -86,7 +69,11 @@ absl::StatusOr<StoppedMember> ReplayCopy(const DataDir& copy, const archive::Rul
 absl::StatusOr<StoppedMember> ReadStoppedMember(const std::string& path, const std::string& wal_dir,
                                                 const utl::ScratchDir& scratch,
                                                 const replay::ReplayOptions& place) {
-  ETCDD_ASSIGN_OR_RETURN(const DataDir dir, LocateMember(*place.fs, path, wal_dir, scratch));
+  const DataDir dir = server::FindDataDir(*place.fs, path, wal_dir);
+  if (!place.fs->Exists(dir.VersionFile())) {
+    return absl::NotFoundError(absl::StrCat("cannot read the data of an etcdd member in ", path,
+                                            ". Check --old-data-dir and its permissions"));
+  }
   const DataDir copy(scratch.PathOf("copy"));
   ETCDD_RETURN_IF_ERROR(CopyMember(dir, copy, place));
   archive::Rules rules;

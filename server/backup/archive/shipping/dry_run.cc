@@ -80,10 +80,11 @@ const Origin* OriginFrom(const Timeline& parent, const Timeline& child) {
   return found == child.origins.end() ? nullptr : &*found;
 }
 
-Rival::Kind KindOfRival(const Timeline& own, const Timeline& other) {
+Rival::Kind KindOfRival(const Timeline& own, const Timeline& other, bool is_live) {
   using enum Rival::Kind;
+  // A copy beside its live parent is a clone. Otherwise the disks were rolled back.
   if (const Origin* origin = OriginFrom(other, own))
-    return origin->IsBesideParent() && own.cause != Cause::kForced ? kEarlier : kParent;
+    return is_live && origin->IsBesideParent() && own.cause != Cause::kForced ? kEarlier : kParent;
   if (OriginFrom(own, other) != nullptr) return other.cause == Cause::kForced ? kSuccessor : kOther;
   // Whoever restored this cluster has chosen among the timelines that were there.
   const bool is_restored =
@@ -104,9 +105,11 @@ absl::Status CheckIsChosen(const Catalog& catalog, const Timeline& own, const Ex
   }
   const replay::Timelines meant = replay::TimelinesMeant(replay::TimelinesNamed(catalog, ""), {});
   const Timeline& other = *(meant.front() == &own ? meant.back() : meant.front());
-  result->rival = Rival{other.id.Name(), KindOfRival(own, other), !other.chains.empty(),
-                        IsLiveBeside(own, other, expected)};
+  const bool is_live = IsLiveBeside(own, other, expected);
+  result->rival =
+      Rival{other.id.Name(), KindOfRival(own, other, is_live), !other.chains.empty(), is_live};
   if (result->rival->kind == Rival::Kind::kParent) {
+    result->repeats_revisions = !OriginFrom(other, own)->SkipsRevisions();
     return absl::FailedPreconditionError(
         absl::StrCat("several clusters have written to the archive. This one left timeline ",
                      other.id.Name(), " at revision ", OriginFrom(other, own)->branch_revision,

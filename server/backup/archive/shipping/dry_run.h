@@ -38,7 +38,7 @@ struct Expectation {
 // A timeline that a restore could take in place of the member's.
 struct Rival {
   enum class Kind : uint8_t {
-    kParent,     // this cluster was forced or restored from it, and it went on
+    kParent,     // this cluster was forced, restored or rolled back from it, and it went on
     kEarlier,    // it was there before this cluster, so it may be the real backup
     kSuccessor,  // a failover has replaced this cluster with it
     kOther,      // of a test system, a clone or a failed attempt
@@ -81,6 +81,7 @@ struct DryRun {
   std::vector<std::string> left_timelines;
   std::optional<int64_t> files_lost_before;  // a revision
 
+  bool repeats_revisions = false;       // it has left a timeline without a bump
   std::set<std::string> restored_from;  // the ancestors that an operator has left by a restore
 };
 

@@ -1,9 +1,12 @@
 #include "server/backup/archive/shipping/placement.h"
 
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/sysmacros.h>
 
 #include <optional>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 
@@ -29,6 +32,17 @@ std::optional<Inode> DiskOfPartition(dev_t device) {
   return InodeOf(folder + "/partition").has_value() ? InodeOf(folder + "/..") : std::nullopt;
 }
 
+// Any other file system may be a share.
+bool IsLocal(const std::string& path) {
+  constexpr int64_t kZfsMagic = 0x2fc12fc1;
+  const std::set<int64_t> local = {EXT4_SUPER_MAGIC,     XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
+                                   F2FS_SUPER_MAGIC,     kZfsMagic,       MSDOS_SUPER_MAGIC,
+                                   EXFAT_SUPER_MAGIC,    TMPFS_MAGIC,     RAMFS_MAGIC,
+                                   OVERLAYFS_SUPER_MAGIC};
+  struct statfs info {};
+  return statfs(path.c_str(), &info) == 0 && local.contains(info.f_type);
+}
+
 }  // namespace
 
 Placement PlacementOf(const std::string& archive_dir, const std::string& member_dir) {
@@ -37,8 +51,8 @@ Placement PlacementOf(const std::string& archive_dir, const std::string& member_
   if (!member.has_value() || !folder.has_value()) return Placement::kApart;
   if (folder->device != member->device) {
     const std::optional<Inode> disk = DiskOfPartition(folder->device);
-    return disk.has_value() && disk == DiskOfPartition(member->device) ? Placement::kSameDisk
-                                                                       : Placement::kApart;
+    if (disk.has_value() && disk == DiskOfPartition(member->device)) return Placement::kSameDisk;
+    return IsLocal(archive_dir) ? Placement::kSameMachine : Placement::kApart;
   }
   for (std::string path = archive_dir + "/.."; folder != member; path += "/..") {
     const std::optional<Inode> parent = InodeOf(path);

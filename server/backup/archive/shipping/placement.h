@@ -9,9 +9,10 @@ namespace etcdd::archive {
 
 // A later value is worse.
 enum class Placement : uint8_t {
-  kApart,     // as far as this machine can tell
-  kSameDisk,  // the same file system, or two partitions of one disk
-  kInside,    // below the member's directory, and not on another volume that is mounted there
+  kApart,        // as far as this machine can tell
+  kSameMachine,  // another of its disks, or its memory
+  kSameDisk,     // the same file system, or two partitions of one disk
+  kInside,       // below the member's directory, and not on another volume that is mounted there
 };
 
 // Follows symbolic links. kApart if a path does not exist. Blocks; thread-safe.

@@ -60,6 +60,15 @@ function faultItem(overview, shared) {
       h('small', {}, name, since < Infinity && `, since ${moment(since)} (${duration(age)})`)));
 }
 
+// "May fail" reads as a forecast, but scripts know those words.
+/** @param {string} summary */
+function summaryText(summary) {
+  return summary.replace(/(\d+ members?) may fail/, 'the cluster can lose $1')
+    .replace('No member may fail', 'The cluster cannot lose a member')
+    .replace('no member may fail', 'it cannot lose a member')
+    .replace('a member may fail', 'it can lose a member');
+}
+
 /** @param {string} question @param {Message} answer @param {string[]} extent of a yes */
 function answerCard(question, answer, ...extent) {
   const words = answer.verdict === 'YES' ?
@@ -72,7 +81,7 @@ function answerCard(question, answer, ...extent) {
 function answerCards({answers, failures_tolerated: spare}) {
   if (!answers) return note('This member runs etcdd 1.1 or older. Ask etcddutl doctor for more.');
   return h('div', {class: 'columns answers'},
-    answerCard('A member may fail', answers.failure, `${counted(spare, 'member')} at a time`),
+    answerCard('Can lose a member', answers.failure, `${counted(spare, 'member')} at a time`),
     answerCard('A member that loses its disk comes back', answers.rejoin),
     answerCard('Restore if all disks are lost', answers.restore,
       `from ${moment(answers.restore_from)}`, `to ${moment(answers.restore_to)}`));
@@ -103,7 +112,7 @@ function verdict(overview) {
   const color = worst ? COLORS[worst] : conditions.length > 0 ? 'unknown' : 'good';
   const faults = grouped(conditions, ({name, remedy}) => `${name} ${remedy}`);
   return h('div', {class: 'stack'},
-    h('section', {class: `verdict ${color}`}, h('h1', {}, overview.summary),
+    h('section', {class: `verdict ${color}`}, h('h1', {}, summaryText(overview.summary)),
       faults.length > 0 && h('ul', {}, ...faults.map((shared) => faultItem(overview, shared)))),
     answerCards(overview), ...memberNotes(overview.members));
 }

@@ -85,7 +85,7 @@ class ClusterTest(guest_case.GuestTest):
         self.assertIn("Finish the interrupted restore", desk.do(restore))
         self.assert_all_greet()
         m2.do("systemctl is-enabled etcdd")
-        desk.do("etcddutl cluster status")
+        desk.insist("etcddutl cluster status")
         m1.insist("etcddutl backup accept-loss --env-file /etc/default/etcdd")
 
     def replace_a_member(self):

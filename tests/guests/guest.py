@@ -14,6 +14,7 @@ from manual import machine
 
 # An emulated machine is 10 to 25 times slower than its host, and the host may be busy.
 PATIENCE_SECONDS = 900
+_COMMAND_SECONDS = 3 * PATIENCE_SECONDS  # one command may change three machines in turn
 _KERNEL_FLAGS = "console=ttyS0 mitigations=off cryptomgr.notests net.ifnames=0 quiet"
 
 
@@ -46,7 +47,7 @@ class Shell:
         """(exit code, output)"""
         with tempfile.TemporaryFile("w+", errors="replace") as output:
             done = subprocess.run(self._words(command), input=stdin, text=True, stdout=output,
-                                  stderr=output, timeout=PATIENCE_SECONDS, check=False)
+                                  stderr=output, timeout=_COMMAND_SECONDS, check=False)
             output.seek(0)
             text = output.read().strip()
         if os.environ.get("TRACE"):

@@ -70,7 +70,7 @@ class ClusterCommandTest(reader.PageTest):
         self.assertRegex(outputs[0], "Nothing was changed.\n\nended with 0")
         steps = re.findall(r"^(Start|Restart) (m\d)", outputs[1], re.MULTILINE)
         self.assertEqual((steps[0], steps[2:]), (("Start", "m1"), [("Restart", leader)]))
-        desk.do("etcddutl cluster status")
+        desk.insist("etcddutl cluster status")
 
         files, before = [m.do(FILES) for m in self.members], self.processes()
         desk.do("sed -i '$a ETCD_KEY_FILE=/etc/etcdd/absent' cluster/*/etcdd.env")
@@ -152,7 +152,7 @@ class ClusterCommandTest(reader.PageTest):
         programs = m1.do("sha256sum /usr/local/bin/etcdd*")
         self.fails(upgrade, "It runs with its earlier files again")
         self.assertEqual(m1.do("sha256sum /usr/local/bin/etcdd*"), programs)
-        desk.do("etcddutl cluster status")
+        desk.insist("etcddutl cluster status")
         before = self.processes()
         desk.do(f"cp /usr/local/bin/etcdd etcdd && echo >>etcdd/etcdd && {pack} && {upgrade}")
         self.assertNotEqual(self.processes(), before)
@@ -209,7 +209,7 @@ class ClusterCommandTest(reader.PageTest):
                               for each in outputs}), 1)
         for m in self.members:
             self.assert_value(desk, "later", "kept", f"https://{m.ip}:2379")
-        desk.do("etcddutl cluster status")
+        desk.insist("etcddutl cluster status")
 
     def test_a_snapshot_twice(self):
         desk, _ = self.create(1)

@@ -49,7 +49,7 @@ class SitesPageTest(reader.PageTest):
         self.await_standby(desk)
         self.assert_value(desk, "greeting", "hello")
         self.assert_value(desk, "site", "b")
-        desk.do("etcddutl cluster status")
+        desk.insist("etcddutl cluster status")
 
 
 if __name__ == "__main__":

@@ -83,7 +83,7 @@ class TlsClusterPageTest(reader.PageTest):
         self.assert_refused(self.desk, "etcddutl cluster apply --package *.deb", "cannot reach m3")
         self.desk.do("etcddutl init remove m3")
         self.run_printed_step("etcddutl init add m3=10.0.0.3")
-        self.desk.do("etcddutl cluster status")
+        self.desk.insist("etcddutl cluster status")
 
     def test_the_printed_steps_with_a_priority_and_a_standby(self):
         desk, (_, m2, m3) = self.desk, self.fresh_machines(3)

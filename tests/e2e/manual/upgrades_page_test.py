@@ -46,7 +46,8 @@ class UpgradesPageTest(reader.PageTest):
     def change_and_upgrade(self, commit):
         desk, machines = self.released_cluster(commit)
         before = [m.servers() for m in machines]
-        desk.do(f"etcddutl init renew && {_APPLY} && etcddutl cluster status")
+        desk.do(f"etcddutl init renew && {_APPLY}")
+        desk.insist("etcddutl cluster status")
         self.assertEqual([m.servers() for m in machines], before)
         machines[0].do("test ! -e m1/peer.secret")
 

@@ -18,7 +18,8 @@ from manual import machine, page
 _SERVER = re.compile(r"(?:^|; |^(?:ETCD_\w+=\S+ )+)etcdd?(?: (?!--version)|$)|^make (run|cluster)")
 _ONLY_LOOKS = re.compile(r"endpoint (health|status)|member list$|alarm list|^curl |^journalctl "
                          r"|^etcddutl migrate(?!.*--(run|finish))|^etcddutl backup list"
-                         r"|^etcddutl doctor$|^etcdctl member list +#|^systemctl status ")
+                         r"|^etcddutl (doctor|cluster status)$|^etcdctl member list +#"
+                         r"|^systemctl status ")
 # Within five seconds of the last change; before the member that is asked has heard of it; before a
 # learner has caught up; a doubt of migrate-cluster that passes.
 _TOO_EARLY = ("unhealthy cluster", "member ID is not provided", "in sync with leader",

@@ -297,7 +297,7 @@ void Say(const std::string& text) {
 absl::Status ShowAndConfirm(const std::vector<std::string>& steps, const Options& options) {
   const bool is_asked = !options.yes && !options.is_dry_run;
   if (is_asked && isatty(STDIN_FILENO) != 0) {
-    return AskForYes(PlanText(steps) + "These steps have not begun", stderr)
+    return AskForYes(PlanText(steps) + "These steps begin after your answer", stderr)
                ? absl::OkStatus()
                : absl::CancelledError("these steps were not taken");
   }

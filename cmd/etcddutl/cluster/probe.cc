@@ -1,17 +1,20 @@
 #include "cmd/etcddutl/cluster/probe.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/settings.h"
+#include "cmd/etcddutl/terminal.h"
 #include "server/backup/objects/digests.h"
 #include "server/config/peer_secrets.h"
 
@@ -28,6 +31,15 @@ std::string HashOf(const std::string& text) {
 // A file that cannot be parsed differs from each file of the directory.
 init::Variables VariablesOf(const std::string& text) {
   return ParseEnvironmentFile(text).value_or(init::Variables{{"", ""}});
+}
+
+// Such as " (ETCD_A, ETCD_B)". A value may be a secret.
+std::string NamesThatDiffer(const init::Variables& found, const init::Variables& wanted) {
+  if (found.empty() || found.contains("")) return "";
+  init::Variables different;
+  std::ranges::set_symmetric_difference(found, wanted, std::inserter(different, different.end()));
+  const auto name = [](std::string* out, const auto& each) { out->append(each.first); };
+  return absl::StrCat(" (", ForTerminal(absl::StrJoin(different, ", ", name)), ")");
 }
 
 Service ServiceOf(const std::string& state, const std::string& substate) {
@@ -109,8 +121,9 @@ std::string Probe::RestartCause(const DesiredMember& member,
   if (!package_hash.empty() && Value("package") != package_hash) return "the package";
   if (Has("new-program")) return "its new program";
   const init::Variables wanted = VariablesOf(member.folder.at(init::kMemberSettings));
-  if (VariablesOf(FileText(kPresent)) != wanted || VariablesOf(FileText(kStarted)) != wanted) {
-    return "its new settings";
+  for (const char* copy : {kStarted, kPresent}) {
+    const init::Variables found = VariablesOf(FileText(copy));
+    if (found != wanted) return "its new settings" + NamesThatDiffer(found, wanted);
   }
   const bool has_new_secret = Has(".new-secrets") || Differs(member, init::kPeerSecret) ||
                               Differs(member, init::kBackupKey);

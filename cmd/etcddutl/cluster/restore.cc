@@ -21,6 +21,7 @@
 #include "cmd/etcddutl/cluster/fleet.h"
 #include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/init/certificates.h"
+#include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/replay/next_revision.h"
 #include "server/base/clock.h"
@@ -188,7 +189,10 @@ class Restorer {
     ETCDD_RETURN_IF_ERROR(OnEach({all_[0]}, try_on));
     state_flags = trials[0].state_flags;
     ETCDD_RETURN_IF_ERROR(OnEach({all_.begin() + 1, all_.end()}, try_on));
-    for (const std::string& warning : trials[0].warnings) Say("Warning: " + ForTerminal(warning));
+    for (const std::string& warning : trials[0].warnings) {
+      // That one is for those who start the members by hand. Replace ends with its counterpart.
+      if (!absl::StrContains(warning, "new --backup-url")) Say("Warning: " + ForTerminal(warning));
+    }
 
     int64_t raise_to = std::ranges::max(trials, {}, &Trial::raised_to).raised_to;
     if (target_.revision_flag.empty()) {
@@ -246,6 +250,11 @@ class Restorer {
     ETCDD_RETURN_IF_ERROR(AwaitMembers());
     ETCDD_RETURN_IF_ERROR(call(all_, {"forget_restore"}));
     Say("The cluster serves " + choice_.state);
+    const std::string& settings = all_[0]->desired.folder.at(init::kMemberSettings);
+    if (is_file_ && absl::StrContains(settings, "\nETCD_BACKUP_URL=")) {
+      Say("Warning: the archive now holds two clusters, so a restore needs --timeline. Set a new "
+          "ETCD_BACKUP_URL in each etcdd.env, and run `etcddutl cluster apply`");
+    }
     return absl::OkStatus();
   }
 

@@ -268,7 +268,7 @@ std::string EndpointsOf(const std::vector<MemberSettings>& cluster) {
 std::string MemberSettingsText(const MemberSettings& settings) {
   std::string text = absl::StrCat("# `etcddutl init` wrote these settings. To change them, edit ",
                                   settings.member.name, "/", kMemberSettings,
-                                  "\n# in its directory, and install that folder again.\n");
+                                  "\n# in its directory, and run `etcddutl cluster apply`.\n");
   for (const auto& [name, value] : settings.variables) {
     absl::StrAppend(&text, Assignment(name, value), "\n");
   }

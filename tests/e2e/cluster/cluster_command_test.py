@@ -50,7 +50,7 @@ class ClusterCommandTest(reader.PageTest):
         desk.do("sed -i '$a # only a comment' cluster/*/etcdd.env")
         self.assertIn("Nothing was changed", desk.do(APPLY + " --package etcdd.deb"))
         desk.do(NEW_SETTING)
-        self.fails("etcddutl cluster status", "must restart for its new settings")
+        self.fails("etcddutl cluster status", "for its new settings (ETCD_QUOTA_BACKEND_BYTES)")
         self.fails("etcddutl cluster apply </dev/null", "needs --yes")
         self.assertIn("Restart m1", desk.do("etcddutl cluster apply --dry-run"))
 

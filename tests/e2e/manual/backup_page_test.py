@@ -148,7 +148,9 @@ class BackupPageTest(reader.PageTest):
 
         desk.do("head -c 9000 backup.db >part.db")
         self.assert_changes_nothing(desk, "part.db", "snapshot.db")
-        self.follow(self.restore("backup.db"), desk)
+        said = desk.do(self.restore("backup.db").text)
+        self.assertIn("Set a new ETCD_BACKUP_URL", said)
+        self.assertNotIn("before you start them", said)
         change_settings(desk, "ETCD_BACKUP_URL=file:///mnt/backups/new\n")
         self.assert_restored(desk)
         await_archive(m1, BUMPED)

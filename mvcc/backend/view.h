@@ -53,7 +53,7 @@ class Batch {
 };
 
 // One consistent state of all buckets; later writes do not show. Keep it short-lived: it holds
-// memory and disk space. Const methods may race.
+// memory and disk space. Const methods may run concurrently.
 class View {
  public:
   virtual ~View() = default;

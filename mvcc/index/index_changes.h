@@ -1,8 +1,8 @@
 #pragma once
 
-// The changes that a start finds behind the index's base, by key. Internal to index_load.
+// Sorts by key the changes that are newer than the stored index's base. Internal to index_load.
 //
-// Const methods may race.
+// Const methods may run concurrently.
 
 #include <cstddef>
 #include <cstdint>
@@ -21,19 +21,19 @@ absl::Status DamagedIndex(std::string_view what);
 
 class IndexChanges {
  public:
-  // Takes the changes that stand in `record` from `begin` on. They are newer than those before.
+  // Adds the changes encoded in `record` from offset `begin` on. Add the oldest record first.
   absl::Status Add(std::string record, size_t begin);
   void Sort();
 
-  // The rest requires Sort. By key, then by age.
+  // The methods below require Sort, which orders the changes by key, then oldest first.
   size_t size() const { return sorted_.size(); }
   IndexedChange At(size_t i) const { return At(sorted_[i]); }
-  // The first one of a key that is not before `key`.
+  // The position of the first change whose key is at least `key`.
   size_t From(std::string_view key) const;
 
  private:
   struct Place {
-    uint64_t head;  // of the key, behind the prefix that all share
+    uint64_t head;  // the key's first bytes after the prefix that all keys share
     uint32_t record;
     uint32_t offset;
   };

@@ -49,8 +49,8 @@ class IndexJournal {
       Cut(last, batch);
     }
   }
-  // So many changes belong here and are not known yet. Returns their place in what TakeRecord
-  // gives. Nothing is cut until then.
+  // Reserves a place for `changes` changes that are not known yet. Returns its offset in the result
+  // of TakeRecord. No journal record may be cut until TakeRecord is called.
   size_t Postpone(uint64_t changes);
   // The record for `last`, without the postponed changes and not sealed: the caller completes it
   // and puts it into `batch`. Empty: no journal is kept.

@@ -25,7 +25,7 @@ class GatheredPairs {
 
   // Nothing that comes later can be part of the answer: KV-025.
   bool enough() const { return EnoughWith(0); }
-  // The same when so many more are on their way.
+  // The same if `more` further pairs are still being read.
   bool EnoughWith(size_t more) const {
     return (may_stop_ && passed_ > limit_) || (first_keys_ && may_stop_ && passed_ + more > limit_);
   }

@@ -31,7 +31,7 @@ class PageCounts {
     std::string_view end;
   };
 
-  // So many keys from `page.key` to `page.end` are alive at the revision.
+  // Records that `count` keys from `page.key` to `page.end` exist at the page's revision.
   void Note(const Page& page, int64_t count);
   // -1: there is no note.
   int64_t Find(const Page& page) const;

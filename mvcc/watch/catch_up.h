@@ -30,8 +30,8 @@
 
 namespace etcdd::mvcc {
 
-// How often it is looked at whether there is memory again. After so many looks in vain one response
-// is made all the same.
+// A catch-up that lacks memory checks again at this interval. After kCatchUpRoomLooks failed
+// checks, it serves one watcher anyway.
 inline constexpr absl::Duration kCatchUpRoomInterval = absl::Milliseconds(10);
 inline constexpr int kCatchUpRoomLooks = 100;
 
@@ -62,7 +62,7 @@ class CatchUp {
     std::vector<EventRun> pending;
     EventsSize pending_size;
     bool stopped = false;       // its stream takes no more, or there is no memory
-    size_t too_long_bytes = 0;  // above 0: it is stopped before a revision with so many for it
+    size_t too_long_bytes = 0;  // above 0: the size of a revision that is too long to send
     bool encodes = false;       // its responses are not those of the participant before it
     size_t group_index = 0;
     int64_t touched_revision = 0;

@@ -28,12 +28,12 @@ struct HistoryQuery {
 struct HistoryRequest {
   Revision from;
   int64_t to = 0;  // inclusive
-  // The chunk ends between two revisions once it has looked at so many with changes, or has looked
-  // at or holds so many bytes. Previous pairs count.
+  // The chunk ends between two revisions once it has scanned `revisions_max` revisions with
+  // changes, or has scanned or holds `bytes_max` bytes, previous key-value pairs included.
   size_t revisions_max = 0;
   size_t bytes_max = 0;
-  // It ends inside the revision of `from` once it holds so many bytes of it. A later revision that
-  // is too long is left to the next chunk.
+  // It ends inside the revision of `from` once it holds this many bytes of that revision. A later
+  // revision that is too long is left to the next chunk.
   size_t first_revision_bytes_max = 0;
   std::vector<HistoryQuery> queries;
   // Applies to a single query whose watchers take whole revisions. A chunk with this many bytes of

@@ -2,9 +2,9 @@
 
 // Keeps compacted history for watchers that were up to date and have fallen behind.
 //
-// A watcher buffers nothing, so it falls behind even if its client reads at once: after a swept
-// deletion, for a previous pair on disk, or while another response fills its stream. A compaction
-// at that moment must not cancel it. A pin delays the removal of history, so it expires.
+// A watcher buffers nothing, so it can fall behind even if its client is fast: after a deferred
+// deletion, while a prev_kv is read from disk, or while another response fills its stream. A
+// compaction must not cancel it then. A pin delays the removal of history, so it expires.
 //
 // Confined to the loop.
 
@@ -16,11 +16,11 @@
 
 namespace etcdd::mvcc {
 
-// Counted from the compaction.
+// A pin expires this long after the compaction.
 inline constexpr int kPinSecondsMax = 60;
-// For a watcher that waits for its client or for memory.
+// The limit instead, while the watcher waits for its client or for memory.
 inline constexpr int kBlockedPinSecondsMax = 10;
-// The same while a request waits for the removal. etcdctl gives up after 5 s.
+// Replaces kBlockedPinSecondsMax while a request waits for the removal; etcdctl gives up after 5 s.
 inline constexpr int kAwaitedPinSecondsMax = 3;
 
 class HistoryPins {

@@ -1,10 +1,9 @@
 #pragma once
 
-// The log of a cluster that has members of etcd, or may get some: what they understand of it, and
-// how older ones apply it. An entry that such a member does not know, or does not expect, ends its
-// process, and does so again at each start, for the entry stays in its log. So nothing of the kind
-// may be proposed. And where they decide otherwise than etcd 3.7 whether a Txn is carried out,
-// members of etcdd must follow them, or the data part.
+// Keeps the raft log compatible with etcd, in a cluster that has or may get etcd members. An entry
+// that etcd does not know or expect crashes it, and again at each restart, since the entry stays in
+// its log. So no such entry may be proposed. Where an older etcd accepts or rejects a Txn
+// differently from 3.7, etcdd must do the same, or the members' data diverges.
 //
 // Levels are those of membership/etcd_release.h. Free functions; thread-safe.
 
@@ -21,26 +20,26 @@ class TxnRequest;
 
 namespace etcdd::apply {
 
-// Whether a write Txn may be proposed. KeyNotFound: it might put on top of a value that it has
-// deleted itself, at which members of etcd end (KV-049). FailedPrecondition, with a text for the
-// client: members at this level would not agree about it.
+// Checks that a write Txn may be proposed. KeyNotFound: it may delete a key and then put it with
+// ignore_value or ignore_lease, which crashes etcd (KV-049). FailedPrecondition, with a text for
+// the client: members at this level would disagree about its outcome.
 absl::Status CheckTxnForLog(membership::Version level, const etcdserverpb::TxnRequest& request);
 
-// The entry data of a request; but for etcd 3.4 it is EncodeInternalRequest's, with etcdd's mark
-// where that decides something. FailedPrecondition, with a text for the client: members at this
-// level do not know the request, or it would end them.
+// Encodes a request with EncodeInternalRequest, and adds etcdd's mark where it affects the outcome.
+// For etcd 3.4, member attributes become a v2 request instead. FailedPrecondition, with a text for
+// the client: members at this level do not know the request, or would crash on it.
 absl::StatusOr<base::Bytes> EncodeForLog(membership::Version level, const RequestHeader& header,
                                          RequestKind kind, std::string_view body);
 
 // Whether a branch, or one of a Txn inside it, puts or deletes.
 bool MayWrite(const etcdserverpb::TxnRequest& request);
 
-// Up to 3.6 members on which no client waits for the answer leave the ranges of a Txn out, before
-// they check anything; not those of Txns inside it.
+// Removes the Txn's range operations, but not those of nested Txns. Up to 3.6, an etcd member with
+// no waiting client does this before any check.
 void RemoveRanges(etcdserverpb::TxnRequest* request);
 
-// What of a Txn needs permission among lenient members (AUTH-031): neither Txns inside it, nor what
-// puts read and the lease they name.
+// Returns the part of a Txn that lenient releases (IsLenient) check permissions for: the Txn
+// without its nested Txns, and without the prev_kv and lease of its puts (AUTH-031).
 etcdserverpb::TxnRequest CheckedPart(const etcdserverpb::TxnRequest& request);
 
 }  // namespace etcdd::apply

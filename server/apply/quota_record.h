@@ -13,10 +13,10 @@ namespace etcdd::apply {
 struct PrefixQuota {
   std::string prefix;
   v1::QuotaRecord record = {};
-  // Of requests to this member. Not replicated.
+  // Statistics of the requests that this member received and the quota refused. Not replicated.
   mutable uint64_t refusals = 0;
-  mutable QuotaUse last_refusal = {};  // without a limit: there is none to report
-  mutable int refusal_age = 0;         // counted by whoever reports it
+  mutable QuotaUse last_refusal = {};  // the use at that time; limit 0: nothing to report
+  mutable int refusal_age = 0;         // how often last_refusal has been checked for a report
 };
 
 }  // namespace etcdd::apply

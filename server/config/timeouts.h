@@ -31,7 +31,7 @@ struct Timeouts {
   // The same at a start, which goes on without the answer. A member that is cut off delays the
   // start by this time.
   absl::Duration QuestionAtStart() const { return std::max(absl::Seconds(1), election); }
-  // For a question whose answer takes the other member so many requests.
+  // The timeout of a peer request that the other member needs `requests` requests to answer.
   absl::Duration QuestionWithRequests(int requests) const {
     return std::max(requests * absl::Seconds(10), Question() + requests * Request());
   }

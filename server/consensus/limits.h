@@ -21,13 +21,12 @@ struct LogLimits {
   // Entries that wait for the WAL. Beyond it a follower ignores appends, and a leader whose disk is
   // behind holds back proposals.
   uint64_t unsaved_bytes = 32 << 20;
-  // A raft snapshot is due when the log has grown by so much since the last one: a start reads all
-  // of it.
+  // A raft snapshot is due once the log has grown by this many bytes, since a start reads them all.
   uint64_t snapshot_bytes = 128 << 20;
   // What the entries that are kept by count for members that lag may take on disk.
   uint64_t catch_up_bytes = 512 << 20;
-  // The places of entries in the files are remembered once for so many bytes; reading one entry
-  // means reading up to so many before it.
+  // One file position is kept in memory per this many bytes of entries. So reading an entry may
+  // read up to this many bytes before it.
   uint64_t piece_bytes = 256 << 10;
   // Of a member's own writes in flight (write_window.h). It is well above `inflight_bytes`, so that
   // the leader has the next appends ready whenever a follower can take them.

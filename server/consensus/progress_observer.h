@@ -23,7 +23,7 @@ class ProgressObserver {
   virtual void OnProposed(uint64_t id) = 0;
   // They are in this member's log, and wait for the WAL. Others may replace them.
   virtual void OnAppended(Entries entries) = 0;
-  // The WAL has them, after a write and sync that took so long.
+  // The entries are in the WAL. `took` is the duration of the write and the sync.
   virtual void OnSaved(Entries entries, absl::Duration took) = 0;
   // They are saved, and wait for apply.
   virtual void OnCommitted(Entries entries) = 0;

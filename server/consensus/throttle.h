@@ -44,7 +44,7 @@ class Throttle {
   struct Options {
     absl::Duration tick_interval;
     absl::Duration request_timeout;
-    // Messages of other members are dropped while so many of their bytes wait.
+    // Messages from other members are dropped while this many bytes of them are queued.
     uint64_t peer_bytes_max = 0;
     uint64_t window_bytes = 0;
     bool has_window = true;

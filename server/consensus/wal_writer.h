@@ -1,7 +1,7 @@
 #pragma once
 
-// Writes raft's appends and the snapshot marks to the WAL, one job at a time. A job takes all that
-// has waited, and makes one sync for it (group commit). No job holds up the strand.
+// Writes raft's appends and snapshot records ("marks") to the WAL, one job at a time. A job writes
+// all queued appends with one sync (group commit). No job blocks the strand.
 //
 // Confined to `strand`.
 
@@ -29,19 +29,19 @@ namespace etcdd::consensus {
 inline constexpr size_t kQuickJobEntriesMax = 3;
 // unless the last sync took longer than this.
 inline constexpr absl::Duration kQuickSyncMax = absl::Milliseconds(5);
-// A batch is written to the WAL in parts of about this payload: entries are read back from the
-// beginning of the part they are in.
+// A batch is written in parts of about this many payload bytes, because reading an entry back
+// starts at the beginning of its part.
 inline constexpr uint64_t kSavedBytesMax = 256 << 10;
 
 class WalWriter {
  public:
-  // Of a snapshot that this member has taken.
+  // The WAL record of a snapshot that this member has taken.
   struct Mark {
     wal::SnapshotRecord record;
     raft::ConfState conf_state;
     absl::AnyInvocable<void()> done;
   };
-  // Entries of an append, and where they went.
+  // Some entries of an append, and their position in the WAL.
   struct Saved {
     const raft::Message* append = nullptr;
     absl::Span<const raft::Entry> entries;
@@ -85,7 +85,7 @@ class WalWriter {
   void Start(std::optional<Mark> mark, bool may_be_quick);
 
   bool busy() const { return busy_; }
-  // Of the appends that wait: a snapshot from another member is among them.
+  // Whether the queued appends include a snapshot from another member.
   bool has_snapshot() const { return has_snapshot_; }
   // The index of their first entry; UINT64_MAX without one.
   uint64_t first_waiting() const { return first_waiting_; }

@@ -44,11 +44,11 @@ class DaemonMemory {
   void LimitPeers(base::ClientMemory* peers) const;
   // What is in force. From any thread.
   MemoryBudget budget() const;
-  // Where the front door counts. The server sets its limits.
+  // The accounts of memory that client connections hold. The server sets their limits.
   base::ClientMemory& clients() { return clients_; }
   void AddMetrics(const LocalMember* server, base::Metrics* metrics) const;
 
-  // Starts the thread that shrinks the caches. `loop` is the server's, and that of the front door.
+  // Starts the thread that shrinks the caches. `loop` runs the server and the client connections.
   void Govern(LocalMember* server, base::Strand* loop);
   // Joins that thread.
   void Stop();

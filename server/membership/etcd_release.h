@@ -1,8 +1,8 @@
 #pragma once
 
-// Releases of etcd whose members can be in one cluster with members of etcdd. A cluster that etcd's
-// members made lives by the rules of their minor version, its level, until its own version has
-// risen above that: so members of that etcd can come back.
+// The etcd releases that can share a cluster with etcdd. In a cluster that etcd created, etcdd
+// emulates that minor version, the "level", until the cluster version rises above it. Until then,
+// members of that etcd can rejoin.
 //
 // Values; free functions are thread-safe.
 
@@ -16,52 +16,52 @@
 
 namespace etcdd::membership {
 
-// Up to 3.4 its members differ in what they take from the log, and etcdd never leads them.
+// etcd 3.4 accepts other log entries than later releases, and etcdd never leads its members.
 inline constexpr Version kEtcd34{3, 4};
 inline constexpr Version kEtcd35{3, 5};
-// Up to 3.6 members on which no client waits leave the ranges of a Txn out before they check it.
+// Up to 3.6, a member with no waiting client removes a Txn's ranges before it checks the Txn.
 inline constexpr Version kEtcd36{3, 6};
-// Its log and its rules are etcdd's own.
+// etcdd's own log format and rules are those of this version.
 inline constexpr Version kOwnLevel{3, 7};
 
-// Patches of a minor version that decide everything in the log alike, by the one that members of
-// etcdd name among them. Members of etcd open no streams to newer ones, and raise the cluster's
-// version once nobody names an older one.
+// A range of patch releases that apply the log identically. `patch` is the one that etcdd
+// advertises for the range. The choice matters: etcd opens no streams to newer members, and raises
+// the cluster version once no member advertises an older one.
 struct Release {
   Version level;
   int patch = 0;
   friend auto operator<=>(const Release&, const Release&) = default;
 };
 
-// Up to 3.5.27, and from 3.6.0 to 3.6.8, members let pass what later ones refuse:
-// - a Txn whose sender may not do what Txns inside it do, see the old values that its puts ask for,
-//   or write the keys of the leases they name (AUTH-031);
-// - a Txn without room for it, if all its puts are in Txns inside it (KV-080).
-// And they list a learner as a voter once its URLs were changed (CLUS-011).
+// Whether the release is at most 3.5.27, or 3.6.0 to 3.6.8. Unlike later ones, these accept:
+// - a Txn whose sender lacks permission for its nested Txns, for the previous values that its puts
+//   return, or for the keys attached to their leases (AUTH-031);
+// - a Txn that exceeds the quota, if all its puts are in nested Txns (KV-080).
+// They also list a learner as a voter once its URLs have changed (CLUS-011).
 bool IsLenient(const Release& release);
 
-// Of members that say they are this ("3.6.17"). FailedPrecondition, with a text for the operator:
-// etcdd cannot be with them.
+// Returns the range that contains a version such as "3.6.17". FailedPrecondition, with a text for
+// the operator: etcdd cannot share a cluster with that version.
 absl::StatusOr<Release> ParseRelease(std::string_view text);
 // "3.6.17", which ParseRelease takes.
 std::string ReleaseText(const Release& release);
-// The one that is named when nothing but the level is known.
+// The newest supported range of `level`. It is advertised when the patch is unknown.
 Release NewestRelease(Version level);
 
-// What members of etcdd in `cluster` name; its version does not rise above that. `joined`: what the
-// others were when this member joined. It counts until the migration is finished.
+// The release that etcdd advertises, which caps the cluster version. It is `joined`, the peers'
+// release when this member joined, until the migration finishes or the cluster version exceeds it.
 Release NamedRelease(const Cluster& cluster, std::optional<Release> joined);
 
-// By whose rules the log is applied. A downgrade does not change them: members of etcd keep the
-// rules of their program. Older than the one that is named for the part of the log that an older
-// etcd wrote before this member came.
+// The release whose rules decide how entries are applied. A downgrade does not change it, because
+// etcd's members keep the rules of their binary. It is older than NamedRelease while this member
+// applies entries that an older etcd wrote before it joined.
 Release ReleaseOf(const Cluster& cluster, std::optional<Release> joined);
 
 // The oldest etcd that must understand a new entry. A downgrade lowers it.
 Version WrittenLevel(const Cluster& cluster, std::optional<Release> joined);
 
-// Whether entries without etcdd's mark (apply/wire.h) are taken for etcd's. If not, they are taken
-// for those of etcdd 0.2, which look the same and which it decides otherwise in two cases.
+// Whether entries without etcdd's mark (apply/wire.h) count as written by etcd. Otherwise they
+// count as written by etcdd 0.2, whose entries look the same but apply differently in two cases.
 bool SharesLogWithEtcd(const Cluster& cluster, std::optional<Release> joined);
 
 // Follows the ClusterMemberAttrSetRequest that sets Cluster::met_etcd. It is field 1000 with the

@@ -41,7 +41,7 @@ class ConnectionMemory : public base::MemoryAccount {
     if (is_newcomer()) return std::cmp_less_equal(size, NewcomersLeft(*all_));
     return std::cmp_less_equal(size, all_->reserve_bytes / 8 - all_->in_reserve.bytes());
   }
-  // Whether a header of so many bytes, which is counted already, may stay.
+  // Whether a header of `size` bytes, which are already charged, may be kept.
   bool MayKeepHead(size_t size) {
     if (size <= kShortHeadBytesMax) return true;
     return Settle() ? HasRoom(0) : TakesNewcomers(*all_);

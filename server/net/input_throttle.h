@@ -37,14 +37,14 @@ inline constexpr absl::Duration kInputThrottleInterval = absl::Milliseconds(1);
 inline constexpr absl::Duration kInputThrottleWaitMax = absl::Seconds(5);
 // How long a connection with leases waits. The shortest lease of 2 s is renewed with 1.3 s left.
 inline constexpr absl::Duration kKeepAliveDelayMax = absl::Milliseconds(500);
-// So many bytes of requests keep the log and the storage busy; more would only delay other writes.
+// Enough request bytes to keep the log and the storage busy; more would only delay other writes.
 // Above it, a connection that has kLongRequestsMin long requests under way waits with the next.
 inline constexpr int64_t kBusyRequestBytes = 16 << 20;
 inline constexpr int kLongRequestsMin = 2;
 // While others wait: the length of a time slice, and how long its client may send nothing.
 inline constexpr absl::Duration kInputThrottleSlice = absl::Milliseconds(100);
 inline constexpr absl::Duration kInputThrottleIdleMax = absl::Milliseconds(5);
-// A long request that may send, and is silent for so long, no longer holds up the next.
+// A long request that may send but stays silent for this long no longer blocks the next one.
 inline constexpr absl::Duration kLongRequestSilence = absl::Milliseconds(200);
 
 class InputThrottle {

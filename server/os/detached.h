@@ -59,7 +59,7 @@ class DetachedCall {
     shared_->ended.Notify();
   }
 
-  // Waits at most so long. Null: the call has not ended.
+  // Waits for at most `wait_max`. Returns null if the call has not ended.
   const Result* Await(absl::Duration wait_max) const {
     return shared_->ended.WaitForNotificationWithTimeout(wait_max) ? &*shared_->result : nullptr;
   }

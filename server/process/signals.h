@@ -1,6 +1,6 @@
 #pragma once
 
-// Signals: those that ask a member to stop, and those that mean nothing to it.
+// Handles the signals that stop a member, and ignores the harmless ones.
 //
 // StopSignals are blocked in all threads; SignalWatcher is confined to its loop.
 
@@ -14,13 +14,13 @@
 namespace etcdd::server {
 
 sigset_t StopSignals();
-// Waits, but ends early when the process is asked to stop. The signal that asked, or 0.
+// Sleeps until `at_most` has passed or a stop signal arrives. Returns that signal, or 0.
 int WaitForStop(absl::Duration at_most);
-// Ends the process by a signal it has already acted upon, so that whoever waits for it sees why it
-// ended (SRV-003). As the first process of a container it has no default action.
+// Raises an already handled signal again with its default action, so that the parent sees why the
+// process ended (SRV-003). Returns if this is PID 1, for which signals have no default action.
 void EndBySignal(int number);
-// Signals that end a program unless it says otherwise, and that etcd, as every program in Go, does
-// not mind: monitoring and scripts send them, and a limit of file sizes is an error of the write.
+// Ignores the signals that kill a process by default but that etcd, as a Go program, survives.
+// Monitoring tools and scripts send them. With SIGXFSZ ignored, the write fails instead.
 void IgnoreHarmlessSignals();
 
 // Turns SIGINT and SIGTERM into a call on the loop.

@@ -1,6 +1,6 @@
 #pragma once
 
-// Who sends a request, as the members want to be told.
+// The gRPC metadata of a client that the proxy forwards to the members.
 //
 // Confined to the loop.
 
@@ -16,8 +16,8 @@ namespace etcdd::proxy {
 using rpc::MalformedRequest;
 using Metadata = std::vector<std::pair<std::string, std::string>>;
 
-// The fields that mean something to a member: the token, under both its names, and whether the
-// caller wants to hear when there is no leader.
+// Returns the fields that a member reads: the auth token, under either of its names, and
+// "hasleader", which asks for an error when the member has no leader.
 inline Metadata MetadataOf(const rpc::CallContext& context) {
   Metadata metadata;
   for (const std::string_view name : {"authorization", "hasleader", "token"}) {

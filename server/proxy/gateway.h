@@ -26,7 +26,7 @@
 
 namespace etcdd::proxy {
 
-// A server that says neither yes nor no for so long counts as one that cannot be reached.
+// A server that neither accepts nor refuses a connection within this time counts as unreachable.
 inline constexpr absl::Duration kDialWaitMax = absl::Seconds(5);
 
 struct GatewayOptions {

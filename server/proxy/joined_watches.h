@@ -42,8 +42,8 @@ inline constexpr absl::Duration kProgressWaitMax = absl::Seconds(5);
 inline constexpr absl::Duration kRefreshInterval = absl::Seconds(1);
 // Between two tries to go on when no member can be reached.
 inline constexpr absl::Duration kResumeDelay = absl::Milliseconds(500);
-// Fragments are gathered up to so many bytes, and then go to all watchers as one response does. A
-// longer one each watcher reads by itself (long_response.h).
+// A fragmented response of up to this size is reassembled and sent to all watchers. Each watcher
+// reads a longer one by itself (long_response.h).
 inline constexpr size_t kGatheredBytesMax = 8 << 20;
 
 // Events of one response, and their encoding, which all who get them share.

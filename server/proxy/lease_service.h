@@ -1,7 +1,7 @@
 #pragma once
 
-// Renewals of leases: those of all clients that are the same to a member go through one stream.
-// Each is sent at once, since it counts from its arrival at the leader. Answers keep that order.
+// Proxies lease keepalives. Clients with equal metadata (caller.h) share one stream to a member.
+// Each is sent at once, because the TTL restarts on arrival at the leader. Replies keep that order.
 //
 // Confined to the loop.
 
@@ -18,10 +18,10 @@
 
 namespace etcdd::proxy {
 
-// Unanswered requests of one client's stream; it ends beyond.
+// A client's stream fails if it has more unanswered keepalives than this.
 inline constexpr size_t kWaitingRenewalsMax = 100'000;
-// Unanswered requests of clients that have gone. Beyond this, once they are the larger part, the
-// others move to a new stream.
+// If more unanswered keepalives than this, and more than half of all, belong to clients that have
+// left, the remaining ones are sent again on a new stream.
 inline constexpr size_t kAbandonedRenewalsMax = 10'000;
 
 // A client's stream.

@@ -1,6 +1,6 @@
 #pragma once
 
-// What clients are told when they ask for the members: the proxies, so that they stay behind them.
+// Answers MemberList with the proxies' addresses, so that clients keep using the proxies.
 //
 // With a prefix, a proxy registers its address below it, with a lease, and tells those of all that
 // did so; etcd's proxies read and write the same keys.

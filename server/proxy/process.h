@@ -1,6 +1,6 @@
 #pragma once
 
-// What both proxies are as a process: a loop, a way to others, and an end by signal.
+// The process of either proxy: its event loop, its dialer, and its shutdown on a signal.
 //
 // Confined to the thread that made it.
 

@@ -1,10 +1,10 @@
 #pragma once
 
-// Two connections of which each gets what the other sends, until both have said their last word. An
-// end passes one way only: a client that has sent everything still hears the answer.
+// Copies bytes both ways between two connections, until both have sent EOF. A half-close is
+// forwarded, so a client that has finished sending still receives the reply.
 //
-// What one side does not take yet is kept, kRelayedBytesMax at most each way; until it is gone the
-// other side is not read.
+// It buffers at most kRelayedBytesMax in each direction, and does not read from the sender until
+// the receiver has taken the buffer.
 //
 // Confined to the loop.
 

@@ -1,7 +1,7 @@
 #pragma once
 
-// What the audit log (server/rpc/audit) hears of requests. It hears a handler's answer also when
-// the client has gone.
+// The interface through which requests are reported to the audit log (server/rpc/audit). A
+// handler's answer is reported even if the client has disconnected.
 //
 // Confined to the loop.
 

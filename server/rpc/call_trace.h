@@ -1,7 +1,7 @@
 #pragma once
 
-// What the services tell of a call that is traced (server/rpc/tracing). Other calls have no trace,
-// and cost a test for null.
+// The interface through which services report the steps of a traced call (server/rpc/tracing). An
+// untraced call has a null trace, and costs only the check for that.
 //
 // Confined to the loop.
 

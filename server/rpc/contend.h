@@ -1,6 +1,6 @@
 #pragma once
 
-// What Lock and Campaign share: the request waits for the first place of a queue.
+// Code shared by Lock and Campaign: the request waits until its key is the first in a queue.
 //
 // Confined to the loop.
 
@@ -15,8 +15,8 @@
 
 namespace etcdd::rpc {
 
-// A request that waits for its place, beside what the front door counts for it: so much, and so
-// many copies of its name and value.
+// Memory charged to a waiting Lock or Campaign, beyond what every request is charged:
+// kContenderBytes, plus kContenderCopies times the request's size.
 inline constexpr size_t kContenderBytes = 1536;
 inline constexpr size_t kContenderCopies = 8;
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// What the permissions of methods.h mean for one request.
+// Checks one request against the permissions that methods.h requires for its method.
 //
 // Confined to the loop.
 

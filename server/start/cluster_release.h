@@ -1,6 +1,6 @@
 #pragma once
 
-// By the rules of which etcd a member starts (membership/etcd_release.h).
+// Determines at start which etcd release this member emulates (membership/etcd_release.h).
 //
 // Blocks; runs before the loop does.
 
@@ -18,35 +18,35 @@ namespace etcdd::server {
 
 struct Config;
 
-// Lets some time pass, and tells Activity::kWaitsForRelease meanwhile. When a majority tells that,
-// the cluster was stopped as a whole and goes on by etcdd's own rules. False: the process is to
-// stop.
+// Waits briefly, and answers peers with Activity::kWaitsForRelease meanwhile. If a majority answers
+// so, the whole cluster was stopped, and it continues under etcdd's own rules. Returns false if the
+// process must stop.
 using WaitForOthers = absl::FunctionRef<bool()>;
 bool WaitForRelease(Host& host);
 
-// The release that the data directory names (ClusterRelease); nullopt: etcdd's own. The name is
-// removed once `cluster`, as the storage has it, has risen above it: no entry from before is
-// applied again.
+// Returns the release recorded in the data directory (ClusterRelease); nullopt: etcdd's own rules.
+// Deletes the record once the stored `cluster` has a higher version or has finished its migration,
+// because no earlier entry is applied again.
 //
-// A member that restarts asks the others, and keeps their answer, if the name is damaged, or if it
-// is missing while the cluster has an older version. In the second case it waits for an answer.
-// If nobody runs yet, a restored member keeps the version of its backup.
-// FailedPrecondition: the name is damaged and no other member answers, or they run an etcd that
-// etcdd cannot work with. Cancelled: `wait` gave up.
+// A restarting member asks its peers and records their release if the record is damaged, or if it
+// is missing and the cluster version is below 3.7. In the second case it waits for an answer. If no
+// peer runs yet, a restored member keeps the version of its backup. FailedPrecondition: the record
+// is damaged and no peer answers, or the peers run an unsupported etcd. Cancelled: `wait` returned
+// false.
 absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
     PeerScope peers, WaitForOthers wait, bool is_restored = false);
 
-// The same for a directory of etcd that is not converted yet. FailedPrecondition also: the cluster
-// is being downgraded. `restored`: the directory was just made from a backup, whose downgrade was
-// that of another cluster.
+// Returns the release for an etcd data directory that is about to be converted. Also fails with
+// FailedPrecondition during a downgrade, unless the directory was just `restored` from a backup:
+// that downgrade belonged to another cluster.
 absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
     const Config& config, const membership::Cluster& cluster, bool restored, PeerScope peers,
     WaitForOthers wait);
 
-// ReleaseToFollow for a member whose log is open. `taken_over`: what ReleaseToTakeOver said at this
-// start. `is_forced`: a failover has just removed the others. Requires: the data directory is
-// locked by this process.
+// Calls ReleaseToFollow once the member's log is open. `taken_over` is the result of
+// ReleaseToTakeOver at this start. `is_forced`: a failover has just removed the other members.
+// Requires: this process has locked the data directory.
 absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
     Host& host, const Config& config, const Bootstrapped& member, const mvcc::View& storage,
     const std::optional<membership::Release>& taken_over, bool is_forced);

@@ -47,7 +47,7 @@ class Host : public PeerNetwork {
   virtual Location Locate(const std::string& path) = 0;
   virtual const base::Clock& clock() = 0;
   virtual base::Random& random() = 0;
-  // Lets so much time pass, which may be none. False: the process is asked to stop.
+  // Waits for `duration`, which may be zero. Returns false if the process is asked to stop.
   virtual bool Wait(absl::Duration duration) = 0;
 
   // Binds the peer URLs; whoever asks there gets status 503. A second call does nothing.

@@ -1,8 +1,8 @@
 #pragma once
 
-// Connections to one URL, which questions borrow one at a time. A burst shares a few: only so many
-// connections may be new at one time, and whoever finds none idle waits. Slow answers make the pool
-// grow, so a distant member, or one question that hangs, does not hold the others up for long.
+// A pool of connections to one URL, each used by one request at a time. Only a few may be new at
+// once, so requests in a burst wait for an idle one. Slow responses make the pool grow, so a
+// distant member or one hung request does not delay the others for long.
 //
 // Confined to the dialer's loop.
 

@@ -1,7 +1,7 @@
 #pragma once
 
-// The base of all parts that dial one peer: a connection, and what is kept of the answer to its
-// last request. An answer from anything but that peer ends the connection, and is told by OnFailed.
+// Base class of the HTTP clients of one peer. It holds a connection and the last response. If a
+// response comes from anyone but that peer, it closes the connection and calls OnFailed.
 //
 // Confined to the loop.
 
@@ -43,9 +43,9 @@ class PeerCaller : private net::Http1AnswerHandler {
     client_->Send(std::move(request), this);
   }
 
-  // The head of an answer from the peer.
+  // Called with the headers of a response once its sender is accepted.
   virtual void OnVerified(const net::Http1Headers& /*headers*/) {}
-  // Whether the answer may name nobody. Nothing but figures may follow from such an answer.
+  // Whether to accept a response without a cluster id. Use such a response only for measurements.
   virtual bool TakesAnonymous() const { return false; }
 
   void OnHead(int status, const net::Http1Headers& headers) final {

@@ -1,6 +1,6 @@
 #pragma once
 
-// What a run is told, with the defaults of the command line.
+// The options of a benchmark run, with the defaults of the command line.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
 
-// What etcddutl does with the archive of a cluster. `form` is simple or json.
+// The `etcddutl backup` commands, which work on a cluster's archive. `form` is simple or json.
 
 #include <cstdint>
 #include <optional>
@@ -23,7 +23,7 @@ struct BackupFlags {
   bool dry_run = false;
   bool yes = false;
   server::BackupConfig own_archive;  // of the member's settings; a restore may read another
-  bool force = false;
+  bool force = false;                // delete a timeline that may be in use or has unique writes
   bool accept_loss = false;
   std::optional<absl::Duration> retention;
 

@@ -19,7 +19,7 @@ namespace etcdd::utl {
 struct LevelOptions {
   std::string separator = "/";
   bool with_keys = false;
-  size_t limit = 0;  // only so many of the largest entries; 0: all
+  size_t limit = 0;  // how many of the largest entries to keep; 0: all
 };
 
 struct Level {

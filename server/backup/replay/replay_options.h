@@ -43,7 +43,7 @@ struct ReplayOptions {
   // For a replay that shares its memory. Called after each batch, and before a deletion that takes
   // `more_bytes` for a moment. An error from it ends the replay. May be null.
   std::function<absl::Status(uint64_t more_bytes)> check_memory;
-  // For a replay on the disk of a WAL: the unpacked base is synced after so many bytes. Otherwise
+  // For a replay on the disk of a WAL: the unpacked base is synced after this many bytes. Otherwise
   // the kernel writes gigabytes of it at once, and the WAL's syncs wait behind them.
   uint64_t unsynced_bytes_max = UINT64_MAX;
   // Any thread may set this flag; the replay then fails soon with Cancelled. May be null.

@@ -1,6 +1,6 @@
 #pragma once
 
-// What system calls on files have in common.
+// Helpers for system calls on files: an owned descriptor, and the retry after EINTR.
 
 #include <unistd.h>
 

@@ -1,9 +1,9 @@
 #pragma once
 
-// To count a request in all tables takes about as long as to serve it. So only a few thousand are
-// counted each second: all of them under a light load, else a random part. Each one then stands for
-// those that were passed over. Large and slow requests are drawn more often, so that one of them is
-// not missed among many small ones.
+// Chooses the requests that the load statistics count, because counting one costs about as much as
+// serving it. Under light load it chooses all; otherwise a few thousand a second at random, each
+// with a weight that makes up for the skipped ones. A large or slow request gets more lots in the
+// draw, so that it is not missed among many small ones.
 //
 // Not thread-safe.
 
@@ -19,7 +19,7 @@ inline constexpr uint64_t kSamplesPerPeriod = 1000;
 
 class Sampler {
  public:
-  // 0: the request is passed over. Else it stands for so many; their expected number is 1.
+  // Returns the request's weight, or 0 to skip the request. The expected value is 1.
   double Draw(uint64_t bytes, uint64_t nanoseconds) {
     const uint64_t lots = std::min(1 + bytes / kBytesPerLot + nanoseconds / kNsPerLot, kLotsMax);
     ++offers_;
@@ -32,7 +32,7 @@ class Sampler {
     return weight;
   }
 
-  // Counting has taken the work of so many samples. Fewer are drawn when a period's are used up.
+  // Charges `samples` to this period's budget. When that is used up, the sampling rate halves.
   void Spend(uint64_t samples) {
     samples_left_ -= std::min(samples, samples_left_);
     if (samples_left_ > 0) return;
@@ -58,7 +58,7 @@ class Sampler {
   static constexpr uint64_t kIntervalMax = 1 << 24;
 
   uint64_t state_ = 0;
-  uint64_t interval_ = 1;  // one lot in so many wins
+  uint64_t interval_ = 1;  // a lot wins with probability 1 / interval_
   // Of this period.
   uint64_t offers_ = 0;
   uint64_t lots_ = 0;

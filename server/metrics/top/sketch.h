@@ -24,7 +24,7 @@ namespace etcdd::top {
 enum Measure : size_t { kRequests, kBytes, kMicroseconds, kMeasures };
 using Amount = std::array<double, kMeasures>;
 
-// So many of the largest names of each measure stay when room is made.
+// When the sketch evicts names, it keeps this many of the largest for each measure.
 inline constexpr size_t kHeavyNames = 64;
 inline constexpr size_t kNamesMax = (kMeasures + 1) * kHeavyNames;
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// The load of one stretch of time, on one member or on several.
+// The load statistics of one time interval, for one member or merged from several.
 //
 // Not thread-safe.
 
@@ -17,7 +17,7 @@
 
 namespace etcdd::top {
 
-// The order is part of what members tell each other.
+// kGroups counts keys by GroupOf (names.h). The order is part of the peer protocol.
 enum Table : size_t { kCallers, kConnections, kPrefixes, kGroups, kKeys, kTables };
 
 inline constexpr size_t kWatchersMax = 64;
@@ -33,11 +33,11 @@ struct Summary {
   bool is_sampled = false;
   std::array<Sketch, kTables> tables;
   std::vector<v1::TopWatcher> watchers;
-  std::vector<v1::TopHolder> holders;  // of the present moment, in no order
+  std::vector<v1::TopHolder> holders;  // connections that hold the most memory now; unsorted
 };
 
 std::string EncodeSummary(uint64_t member_id, const Summary& summary);
-// Nothing: the bytes are no summary of that member, or it breaks a limit.
+// Returns nullopt if the bytes are not a summary of that member, or exceed a limit.
 std::optional<Summary> ParseSummary(uint64_t member_id, std::string_view bytes);
 
 }  // namespace etcdd::top

@@ -1,7 +1,7 @@
 #pragma once
 
-// Finds the body of an HTTP/1.1 request in what arrives: so many bytes, or chunks by the rules of
-// Go's net/http, as etcd reads them. Extensions and trailers are skipped; white space may follow a
+// Extracts the body of an HTTP/1.1 request: Content-Length bytes, or chunks by the rules of Go's
+// net/http, as etcd reads them. Extensions and trailers are skipped; white space may follow a
 // chunk's size. Lines between chunks end in CRLF and nothing else, or proxies on the way could see
 // another end than we do.
 //

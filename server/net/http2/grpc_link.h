@@ -78,8 +78,8 @@ class GrpcLink final : private IoHandler {
     size_t message_bytes_max = INT32_MAX;  // of a reply
     // From the first byte to the member's first frame, a TLS handshake included.
     absl::Duration greeting_wait_max = absl::Seconds(10);
-    // A member that sends nothing for so long is asked whether it is there, and has so long to say
-    // so. Infinite: it is not asked.
+    // Pings a member that has been silent for `ping_after` (infinite: never). The member must
+    // answer within `ping_wait_max`.
     absl::Duration ping_after = absl::InfiniteDuration();
     absl::Duration ping_wait_max = absl::Seconds(20);
     bool ping_without_requests = false;

@@ -1,7 +1,7 @@
 #pragma once
 
-// Whether the other side's certificate is taken: its chain (certificate_chain.h), its names
-// (certificate_names.h), the list of revoked ones, and whom the operator allows.
+// Verifies the other side's certificate: its chain (certificate_chain.h), its names
+// (certificate_names.h), the revocation list, and the names that the operator allows.
 //
 // Thread-safe: no state.
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// Where the kernel says the limits of this process: its control groups, of version 1 and 2.
+// Finds the cgroups (v1 and v2) that hold the limits of this process.
 //
 // Reads files below /proc and /sys when asked; a missing or odd one counts as no group.
 

@@ -58,9 +58,9 @@ struct MemoryBudget {
   uint64_t reply_bytes_max = UINT64_MAX;
 };
 
-// What a process needs to carry out a request of so many bytes. It exists up to six times at once:
-// as it came, in the log, in the store, in the batch for the storage, in a memtable, and on its way
-// to a file. The rest is for the member itself and for others.
+// The memory limit that a request of size `bytes` needs. The request exists up to six times at
+// once: as received, in the log, in the store, in the batch for the storage, in a memtable, and on
+// its way to a file. The rest is for the member itself and for others.
 constexpr uint64_t LimitForRequest(uint64_t bytes) {
   return bytes > UINT64_MAX / 16 ? UINT64_MAX : 16 * bytes;
 }

@@ -18,13 +18,13 @@ namespace etcdd::audit {
 
 // Longer keys, names and errors are cut.
 inline constexpr size_t kTextBytesMax = 1024;
-// A line lists so many keys, and so many bytes of them. It counts the others.
+// A line lists at most this many keys and bytes of keys. It only counts the remaining keys.
 inline constexpr size_t kKeysMax = 1024;
 inline constexpr size_t kKeysBytesMax = 256 << 10;
 // The same limits for a caller without a login.
 inline constexpr size_t kAnonymousTextBytesMax = 256;
 inline constexpr size_t kAnonymousKeysMax = 4;
-// A line takes at most so much beside its texts.
+// The maximum size of a line without its keys, names and errors.
 inline constexpr size_t kLineFrameBytes = 320;
 // Also with every byte escaped, no line is longer.
 inline constexpr size_t kLineBytesMax = 2 << 20;

@@ -23,12 +23,12 @@
 
 namespace etcdd::audit {
 
-// A batch leaves after this time, or with so many bytes.
+// A batch is written after kBatchDelay, or once it holds kBatchBytes.
 inline constexpr absl::Duration kBatchDelay = absl::Milliseconds(10);
 inline constexpr size_t kBatchBytes = 256 << 10;
 // Until written lines are synced, and until a failed write is tried again.
 inline constexpr absl::Duration kSyncDelay = absl::Seconds(1);
-// Requests that may be delayed wait once a batch has taken so long.
+// Requests that may be delayed wait once a batch has taken this long.
 inline constexpr absl::Duration kWriteTimeMax = absl::Seconds(1);
 // Callers without a login may write this part of a file's size at once, and as much again in each
 // period. Their other lines are counted, and the count is written at most once in an interval.

@@ -31,8 +31,8 @@
 
 namespace etcdd::audit {
 
-// A call that was answered before its entry came waits for it so many sweeps, a second apart. Then
-// its outcome is unknown. Such calls hold so many bytes at most.
+// A call that was answered before its entry was applied waits kDoubtSweeps sweeps, a second apart,
+// for it. Then its outcome is logged as unknown. Such calls hold at most kDoubtBytesMax.
 inline constexpr uint64_t kDoubtSweeps = 3;
 inline constexpr size_t kDoubtBytesMax = 8 << 20;
 

@@ -23,7 +23,7 @@
 
 namespace etcdd::audit {
 
-// So many bytes are synced at once, without being asked for.
+// The file is synced without a request once this many bytes are unsynced.
 inline constexpr size_t kUnsyncedBytesMax = 4 << 20;
 
 struct FileOptions {

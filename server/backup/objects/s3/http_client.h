@@ -62,7 +62,7 @@ class HttpClient {
 
   // Ends running and later calls with Cancelled.
   void Cancel();
-  // Waits so long, or until Cancel().
+  // Sleeps for `time`, or until Cancel().
   absl::Status Pause(absl::Duration time);
 
  private:

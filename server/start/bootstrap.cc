@@ -120,7 +120,7 @@ absl::Status BackendBehind(const BootstrapOptions& options, uint64_t consistent_
     return absl::FailedPreconditionError(absl::StrCat(
         "failed to recover v3 backend from snapshot: database file (", options.backend_path,
         ") of the backend is missing, and the WAL begins only behind its snapshot at index ",
-        snapshot_index, "; restore this member from a backup or re-add it to its cluster"));
+        snapshot_index));
   }
   return absl::FailedPreconditionError(absl::StrCat(
       "failed to recover v3 backend from snapshot: database file (", options.backend_path,
@@ -190,8 +190,7 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
           absl::FailedPreconditionError(absl::StrCat(
               "the backend (", options.backend_path, ") holds data up to index ", result.applied,
               " but there is no WAL in ", options.wal_dir,
-              "; the member's log was lost or moved: restore it, or start with an empty "
-              "data-dir")));
+              "; the member's log was lost or moved")));
     }
     if (!options.wal.synced_end_path.empty() && fs.Exists(options.wal.synced_end_path)) {
       return LogDamage(absl::DataLossError(absl::StrCat("there is no WAL in ", options.wal_dir,
@@ -232,8 +231,7 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
         absl::FailedPreconditionError(absl::StrCat(
             "the backend (", options.backend_path, " index ", result.applied,
             ") is ahead of the WAL in ", options.wal_dir, " (last index ", last_index,
-            "): the WAL was truncated or replaced; restore this member from a backup or re-add "
-            "it")));
+            "): the WAL was truncated or replaced")));
   }
   membership::Cluster cluster(result.cluster_id, result.member_id);
   ETCDD_RETURN_IF_ERROR(cluster.Restore(*backend.NewView()));

@@ -65,7 +65,8 @@ _MAY_ADVISE = ["server/health/advice.cc", "cmd/etcdd/flag_table.cc", "cmd/etcddu
                "cmd/etcddutl/cluster/", "cmd/etcddutl/migrate/", "tests/"]
 _RISKY_ADVICE = re.compile(
     r"`(?:rm |mv |systemctl |etcdctl (?:member (?:add|remove)|defrag)|"
-    r"etcddutl (?:set-aside|failover|(?:backup |snapshot )?restore)\b(?![^`]*--to-file))")
+    r"etcddutl (?:set-aside|failover|(?:backup |snapshot )?restore)\b(?![^`]*--to-file))"
+    .replace(" ", r'(?:"\s*")? (?:"\s*")?'))  # a literal may be split at a blank
 _NOTE = re.compile(r"\b(?:TODO|FIXME|XXX|HACK)\b")
 _MACHINE_PATH = re.compile(r"(?<![\w.])/wor[k]/")
 _CMAKE_SOURCE = re.compile(r"[\w./${}-]+\.cc\b")

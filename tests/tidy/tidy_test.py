@@ -332,7 +332,7 @@ class BannedCallsTest(unittest.TestCase):
 
 class AdviceTest(unittest.TestCase):
     def test_risky_commands_are_printed_from_one_place(self):
-        text = '// `rm x`\nSay("run `etcdctl member remove 1`");\nSay("`etcddutl check`");\n'
+        text = '// `rm x`\nSay("run `etcdctl "\n"member remove 1`");\nSay("`etcddutl check`");\n'
         self.assertEqual(lines(rules.advice_in_one_place, "server/a.cc", text), [2])
         self.assertEqual(lines(rules.advice_in_one_place, "server/health/advice.cc", text), [])
 

@@ -40,8 +40,8 @@ std::vector<std::string> DeletionHazards(const archive::Catalog& catalog,
   if (timeline.chains.empty() || timeline.newest.revision <= 1) return hazards;
   if (!IsOutlived(catalog, timeline)) {
     hazards.emplace_back(
-        "It is the newest backup of its cluster. If that cluster has lost its data, run `etcddutl "
-        "backup restore` with this --timeline");
+        "It is the newest backup of its cluster. If that cluster has lost its data, restore "
+        "this --timeline (docs/backup.md)");
   } else if (archive::LeftBehindBy(catalog, timeline) != nullptr ||
              (!catalog.IsSuperseded(timeline) &&
               std::ranges::any_of(catalog.origins, [&](const archive::Origin& child) {

@@ -241,9 +241,9 @@ Step Found(const Config& config, const View& view) {
   }
   if (!view.self.other_data.empty()) {
     return {kWait, absl::StrCat("its volume holds other data in ", view.self.other_data,
-                                ". Correct --data-dir, or stop the members and move that data out "
-                                "of the volume. It also makes "
-                                "etcd's etcdutl refuse a restore")};
+                                ". If that is its data, correct --data-dir. Otherwise stop the "
+                                "members, move it out of the volume, and repeat any restore that "
+                                "has failed")};
   }
   if (config.standby) {
     if (!view.archive.has_value()) return {kReadArchive};

@@ -14,12 +14,13 @@ etcdd_library(NAME etcdd_shipping
     shipping/encryption_check.cc shipping/file_checker.cc shipping/log_upload.cc
     shipping/earlier_log.cc shipping/timeline_decision.cc shipping/recovery_check.cc
     shipping/dry_run.cc shipping/placement.cc shipping/recorded_faults.cc shipping/whole_seconds.cc
+    shipping/job_plan.cc shipping/upload_plan.cc
   HEADERS shipping/archiver.h shipping/base_upload.h shipping/context.h
     shipping/backup_scheduler.h shipping/encryption_check.h shipping/file_checker.h
     shipping/earlier_log.h shipping/log_upload.h shipping/timeline_decision.h
     shipping/recovery_check.h shipping/dry_run.h shipping/placement.h shipping/recorded_faults.h
     shipping/marks.h shipping/member_source.h shipping/merger.h shipping/restore_test_run.h
     shipping/retention.h shipping/wal_archiver.h shipping/source.h shipping/resume_point_finder.h
-    shipping/whole_seconds.h
+    shipping/whole_seconds.h shipping/job_plan.h shipping/state_machine.h shipping/upload_plan.h
   DEPENDS etcdd_archive etcdd_backup_stream etcdd_member
   PRIVATE_DEPENDS etcdd_replay etcdd_wal)

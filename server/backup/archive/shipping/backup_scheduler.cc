@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "server/backup/archive/expiry.h"
+#include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -81,18 +82,20 @@ BackupScheduler::~BackupScheduler() {
 }
 
 void BackupScheduler::OnProgress() {
-  is_stale_ = true;
+  OnArchiveChanged();
   const bool begins = timer_ == 0;
   if (begins) {
     timer_ = context_.loop->PostAfter(kSchedulerTick, [this] { Tick(); });
     listed_tail_.reset();
     // Other members have written and deleted meanwhile.
     retention_.OnTakeover(wal_archiver_.tail()->position.time);
-    must_check_ = is_taking_over_ = true;
+    is_taking_over_ = true;
+    file_check_.MoveTo(FileCheckState::kRequired);
   }
   if (listed_tail_ &&
       listed_tail_->generation.timeline != wal_archiver_.tail()->generation.timeline) {
     // A late base would make the abandoned timeline look like another cluster's.
+    if (job_ == BackupJob::kBase) job_.MoveTo(BackupJob::kNone);
     base_.reset();
     is_taking_over_ = true;
   }
@@ -107,7 +110,7 @@ void BackupScheduler::Finish() {
 
 bool BackupScheduler::finished() const {
   if (timer_ == 0 || !wal_archiver_.ships() || !wal_archiver_.failure().ok()) return true;
-  return NewestChain() != nullptr || (base_ == nullptr && !base_failure_.ok());
+  return NewestChain() != nullptr || (job_ != BackupJob::kBase && !base_failure_.ok());
 }
 
 std::optional<absl::Time> BackupScheduler::last_proof() const {
@@ -128,13 +131,15 @@ void BackupScheduler::Tick() {
   if (!wal_archiver_.ships()) return;
   timer_ = context_.loop->PostAfter(kSchedulerTick, [this] { Tick(); });
   // Later restore tests do not count: they grow with the log, which only a new base shortens.
-  if (base_ != nullptr || (IsBusy() && NewestChain() != nullptr && !NewestChain()->proof)) {
+  const bool is_busy = job_ != BackupJob::kNone;
+  if (job_ == BackupJob::kBase || (is_busy && NewestChain() != nullptr && !NewestChain()->proof)) {
     rests_until_ = std::max(rests_until_, context_.now()) + kRestPerBusyTick;
   }
-  const bool bulk_is_due =
-      !IsBusy() && (BaseIsDue() || FileCheckIsDue() || RestoreTestIsDue() || RecheckIsDue());
+  const bool is_job_due = !is_busy && NextJob(Facts()) != BackupJob::kNone;
+  const bool is_stale =
+      listing_ == ListingState::kStale || listing_ == ListingState::kRunningButStale;
   const bool may_list = context_.now() - listed_at_ >= list_pause_;
-  if (bulk_is_due || (may_list && (is_stale_ || !Expired().empty()))) List();
+  if (is_job_due || (may_list && (is_stale || !Expired().empty()))) List();
 }
 
 const Chain* BackupScheduler::NewestChain() const {
@@ -147,43 +152,44 @@ const Chain* BackupScheduler::NewestChain() const {
   return found == timeline_->chains.rend() ? nullptr : &*found;
 }
 
-bool BackupScheduler::BaseIsDue() const {
-  return context_.now() >= base_backoff_.until && wal_archiver_.failure().ok() && BaseIsNeeded();
-}
-
-bool BackupScheduler::BaseIsNeeded() const {
+JobFacts BackupScheduler::Facts() const {
   const absl::Duration now = context_.now();
   const Chain* chain = NewestChain();
-  if (chain == nullptr) return true;
-  if (is_finishing_) return false;
-  if (broken_bases_.contains(chain->base.Name())) return now >= repair_backoff_.until;
-  // Without a proof of the last base, retention could not follow the new ones.
-  if (!chain->proof.has_value() && proof_failure_.ok()) return false;
-  if (wal_archiver_.tail()->position.index <= chain->base.end.index) return false;
-  if (context_.clock->Wall() - chain->base.end.time >= options_.base_interval) return true;
-  const uint64_t saved = CompactedLogBytes(*chain, context_.source->compact_revision());
-  return now >= rests_until_ && saved >= std::max(options_.base_log_bytes, 2 * chain->base.bytes);
+  const auto state_of_chain = [&] {
+    if (chain == nullptr) return ChainState::kMissing;
+    if (broken_bases_.contains(chain->base.Name())) return ChainState::kBroken;
+    return chain->proof.has_value() ? ChainState::kTested : ChainState::kUntested;
+  };
+  return {.is_listed = timeline_ != nullptr,
+          .is_finishing = is_finishing_,
+          .uploads_fail = !wal_archiver_.failure().ok(),
+          .chain = state_of_chain(),
+          .is_base_outdated = chain != nullptr && IsBaseOutdated(*chain),
+          .has_test_failed = !proof_failure_.ok(),
+          .is_test_outdated = chain != nullptr && IsTestOutdated(*chain),
+          .file_check = file_check_.get(),
+          .has_damaged_files = !files_.damaged.empty(),
+          .base_pauses = now < base_backoff_.until,
+          .repair_pauses = now < repair_backoff_.until,
+          .test_pauses = now < proof_backoff_.until,
+          .recheck_pauses = now < recheck_backoff_.until};
 }
 
-bool BackupScheduler::RestoreTestIsDue() const {
-  const Chain* chain = NewestChain();
-  if (chain == nullptr || broken_bases_.contains(chain->base.Name()) || is_finishing_) return false;
-  if (context_.now() < proof_backoff_.until || !wal_archiver_.failure().ok()) return false;
-  if (!chain->proof.has_value() || suspects_damage_ || !proof_failure_.ok()) return true;
+bool BackupScheduler::IsBaseOutdated(const Chain& chain) const {
+  if (wal_archiver_.tail()->position.index <= chain.base.end.index) return false;
+  if (context_.clock->Wall() - chain.base.end.time >= options_.base_interval) return true;
+  const uint64_t saved = CompactedLogBytes(chain, context_.source->compact_revision());
+  return context_.now() >= rests_until_ &&
+         saved >= std::max(options_.base_log_bytes, 2 * chain.base.bytes);
+}
+
+bool BackupScheduler::IsTestOutdated(const Chain& chain) const {
+  if (!chain.proof.has_value() || suspects_damage_) return true;
   // This process may have more memory than the one that could only read the files.
-  if (chain->proof->IsOnlyRead() && !proved_at_.has_value()) return true;
+  if (chain.proof->IsOnlyRead() && !proved_at_.has_value()) return true;
   // Another member's clock may have put its proof into the future.
   return context_.now() >= next_proof_at_ &&
          absl::AbsDuration(context_.clock->Wall() - *last_proof()) >= options_.proof_interval;
-}
-
-bool BackupScheduler::FileCheckIsDue() const {
-  if (timeline_ == nullptr || is_finishing_ || context_.now() < proof_backoff_.until) return false;
-  return must_check_ || (!is_checked_ && RestoreTestIsDue());
-}
-
-bool BackupScheduler::RecheckIsDue() const {
-  return !files_.damaged.empty() && !is_finishing_ && context_.now() >= recheck_backoff_.until;
 }
 
 // Each member records its retention in the archive, unless a longer one is there.
@@ -204,10 +210,13 @@ std::vector<std::string> BackupScheduler::Expired() {
 
 // --- A round -------------------------------------------------------------------------------------
 
+void BackupScheduler::OnArchiveChanged() {
+  listing_.MoveTo(IsListing() ? ListingState::kRunningButStale : ListingState::kStale);
+}
+
 void BackupScheduler::List() {
-  if (is_listing_ || !wal_archiver_.ships()) return;
-  is_listing_ = true;
-  is_stale_ = false;
+  if (IsListing() || !wal_archiver_.ships()) return;
+  listing_.MoveTo(ListingState::kRunning);
   listed_at_ = context_.now();
   const Tail tail = *wal_archiver_.tail();
   const TimelineId& id = tail.generation.timeline;
@@ -243,11 +252,11 @@ void BackupScheduler::List() {
 
 void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
                                absl::StatusOr<Listed> listing) {
-  is_listing_ = false;
+  const bool is_current = listing.ok() && listing_ == ListingState::kRunning;
+  listing_.MoveTo(is_current ? ListingState::kCurrent : ListingState::kStale);
   list_pause_ =
       std::max(options_.chores_interval, kListingTimePart * (context_.now() - listed_at_));
   if (!listing.ok()) {
-    is_stale_ = true;
     return Report("failed to list the backup; nothing is merged or deleted", listing.status());
   }
   if (!wal_archiver_.ships()) return;
@@ -274,10 +283,10 @@ void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
                 : TimelineIn(std::make_shared<const Catalog>(std::move(listing->usable)), id);
   listed_tail_ = tail;
   jobs_listed_ = bulk_jobs;
-  if (context_.now() >= rests_until_ && !BaseIsNeeded()) base_failure_ = absl::OkStatus();
+  if (context_.now() >= rests_until_ && !IsBaseNeeded(Facts())) base_failure_ = absl::OkStatus();
   if (base_failure_.ok() && NewestChain() != nullptr) base_backoff_ = {};
   UpdateFaultRecords();
-  BeginBulkWork();
+  BeginJob();
   if (is_finishing_) return;
   Tidy();
   SweepUploads();
@@ -296,23 +305,37 @@ void BackupScheduler::TakeOver(const Faults& recorded) {
   proof_backoff_ = {};
 }
 
-void BackupScheduler::BeginBulkWork() {
-  if (restore_test_ != nullptr && NewestChain() == nullptr) restore_test_->Cancel();
-  if (is_checking_ && NewestChain() == nullptr && BaseIsDue()) *stops_check_ = true;
-  if (IsBusy() || !context_.source->is_stored()) return;
-  bulk_begun_at_ = context_.now();
-  if (BaseIsDue()) {
-    BeginBase();
-  } else if (FileCheckIsDue()) {
-    CheckFiles();
-  } else if (RestoreTestIsDue()) {
-    proved_base_ = NewestChain()->base.Name();
-    restore_test_ = std::make_unique<RestoreTestRun>(
-        &context_, &wal_archiver_,
-        [this](const absl::StatusOr<Tested>& tested) { OnRestoreTest(tested); });
-  } else if (RecheckIsDue()) {
-    RecheckDamagedFiles();
+void BackupScheduler::BeginJob() {
+  const BackupJob due = NextJob(Facts());
+  if (NewestChain() == nullptr) {  // a base backup comes before all else
+    if (job_ == BackupJob::kRestoreTest) restore_test_->Cancel();
+    const bool is_checking = job_ == BackupJob::kFileCheck || job_ == BackupJob::kRecheck;
+    if (is_checking && due == BackupJob::kBase) *stops_check_ = true;
   }
+  if (job_ != BackupJob::kNone || !context_.source->is_stored()) return;
+  bulk_begun_at_ = context_.now();
+  job_.MoveTo(due);
+  switch (due) {
+    case BackupJob::kNone:
+      return;
+    case BackupJob::kBase:
+      return BeginBase();
+    case BackupJob::kFileCheck:
+      return CheckFiles();
+    case BackupJob::kRecheck:
+      return RecheckDamagedFiles();
+    case BackupJob::kRestoreTest:
+      proved_base_ = NewestChain()->base.Name();
+      restore_test_ = std::make_unique<RestoreTestRun>(
+          &context_, &wal_archiver_,
+          [this](const absl::StatusOr<Tested>& tested) { OnRestoreTest(tested); });
+  }
+}
+
+void BackupScheduler::EndJob(BackupJob job) {
+  ETCDD_CHECK(job_ == job);
+  job_.MoveTo(BackupJob::kNone);
+  ++bulk_jobs_;
 }
 
 void BackupScheduler::BeginBase() {
@@ -332,7 +355,6 @@ void BackupScheduler::BeginBase() {
 }
 
 void BackupScheduler::CheckFiles() {
-  is_checking_ = true;
   *stops_check_ = false;
   // Each file is read about twice more before it expires.
   const double part = 2 * absl::FDivDuration(options_.proof_interval, options_.retention);
@@ -351,11 +373,9 @@ void BackupScheduler::CheckFiles() {
 }
 
 void BackupScheduler::OnFilesChecked(absl::StatusOr<FileChecker::Findings> findings) {
-  ++bulk_jobs_;
-  is_checking_ = false;
+  EndJob(BackupJob::kFileCheck);
   if (findings.ok()) {
-    must_check_ = false;
-    is_checked_ = true;
+    file_check_.MoveTo(FileCheckState::kDone);
     const Chain* newest = NewestChain();
     for (const auto& [name, damage] : findings->damaged) {
       const auto known = files_.damaged.find(name);
@@ -376,8 +396,11 @@ void BackupScheduler::OnFilesChecked(absl::StatusOr<FileChecker::Findings> findi
   List();
 }
 
+void BackupScheduler::OutdateFileCheck() {
+  if (file_check_ == FileCheckState::kDone) file_check_.MoveTo(FileCheckState::kOutdated);
+}
+
 void BackupScheduler::RecheckDamagedFiles() {
-  is_checking_ = true;
   *stops_check_ = false;
   context_.Run(
       context_.bulk, lifetime_,
@@ -385,8 +408,7 @@ void BackupScheduler::RecheckDamagedFiles() {
         return checker->Recheck(*catalog, known, *stops);
       },
       [this](FileChecker::Findings found) {
-        ++bulk_jobs_;
-        is_checking_ = false;
+        EndJob(BackupJob::kRecheck);
         files_ = std::move(found);
         const auto time_at = [this](double rate) {
           return absl::Seconds(static_cast<double>(damaged_bytes_) / rate);
@@ -435,7 +457,7 @@ void BackupScheduler::Tidy() {
       },
       [this](const Merger::Outcome& outcome) {
         is_tidying_ = false;
-        is_stale_ |= outcome.has_more || !outcome.failure.ok();
+        if (outcome.has_more || !outcome.failure.ok()) OnArchiveChanged();
         suspects_damage_ |= !outcome.damage.empty();
         for (const absl::Status& damage : outcome.damage) {
           ETCDD_LOG(kError, "a file of the backup is damaged", {base::LogField(damage)});
@@ -456,7 +478,7 @@ void BackupScheduler::SweepUploads() {
 }
 
 void BackupScheduler::OnBase(const absl::StatusOr<File>& base) {
-  ++bulk_jobs_;
+  EndJob(BackupJob::kBase);
   base_failure_ = base.status();
   if (base.ok()) {
     ETCDD_LOG(
@@ -465,7 +487,7 @@ void BackupScheduler::OnBase(const absl::StatusOr<File>& base) {
     // Until a listing shows it: a store that loses files must not get one base after the other.
     base_backoff_.Fail(context_.now(), kBulkPauseMax);
     proof_backoff_ = {};
-    is_checked_ = false;
+    OutdateFileCheck();
   } else if (absl::IsAborted(base_failure_)) {
     base_backoff_.until = context_.now() + kBulkPauseMin;
   } else {
@@ -479,7 +501,7 @@ void BackupScheduler::OnBase(const absl::StatusOr<File>& base) {
 
 void BackupScheduler::OnRestoreTest(const absl::StatusOr<Tested>& tested) {
   const absl::Status& status = tested.status();
-  ++bulk_jobs_;
+  EndJob(BackupJob::kRestoreTest);
   const absl::Duration now = context_.now();
   if (status.ok()) {
     if (*tested == Tested::kReplayed) ETCDD_LOG(kInfo, "proved that the backup restores");
@@ -488,7 +510,8 @@ void BackupScheduler::OnRestoreTest(const absl::StatusOr<Tested>& tested) {
     proof_failure_ = absl::OkStatus();
     failed_base_.clear();
     proof_backoff_ = repair_backoff_ = {};
-    suspects_damage_ = is_checked_ = false;
+    suspects_damage_ = false;
+    OutdateFileCheck();
   } else if (absl::IsAborted(status) || absl::IsCancelled(status)) {
     proof_backoff_.until = now + kBulkPauseMin;
   } else if (absl::IsDataLoss(status)) {

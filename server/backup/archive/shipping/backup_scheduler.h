@@ -7,7 +7,7 @@
 // Damaged files and failed restore tests are recorded in the archive too (recorded_faults.h).
 //
 // One base backup, check of the files or restore test at a time runs concurrently with the rounds.
-// None delays WAL archiving. A check of the files precedes each restore test.
+// None delays WAL archiving. job_plan.h has the states, and decides which job is due.
 //
 // Confined to the loop.
 
@@ -26,6 +26,7 @@
 #include "server/backup/archive/shipping/base_upload.h"
 #include "server/backup/archive/shipping/context.h"
 #include "server/backup/archive/shipping/file_checker.h"
+#include "server/backup/archive/shipping/job_plan.h"
 #include "server/backup/archive/shipping/merger.h"
 #include "server/backup/archive/shipping/recorded_faults.h"
 #include "server/backup/archive/shipping/restore_test_run.h"
@@ -85,25 +86,27 @@ class BackupScheduler {
   void Tick();
   // The chain that reaches the entries uploaded before the last listing; null if there is none.
   const Chain* NewestChain() const;
-  bool BaseIsNeeded() const;
-  bool BaseIsDue() const;
-  bool RestoreTestIsDue() const;
-  bool FileCheckIsDue() const;
-  bool RecheckIsDue() const;
-  bool IsBusy() const { return base_ != nullptr || restore_test_ != nullptr || is_checking_; }
+  JobFacts Facts() const;
+  bool IsBaseOutdated(const Chain& chain) const;
+  bool IsTestOutdated(const Chain& chain) const;
   // The longest retention of any member.
   absl::Duration ClusterRetention() const;
   std::vector<std::string> Expired();
 
+  bool IsListing() const {
+    return listing_ == ListingState::kRunning || listing_ == ListingState::kRunningButStale;
+  }
+  void OnArchiveChanged();
   void List();
   void OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Listed> listing);
   // Replaces what this member remembers with what the archive says.
   void TakeOver(const Faults& recorded);
-  void BeginBulkWork();
+  void BeginJob();
+  void EndJob(BackupJob job);
   void BeginBase();
   void CheckFiles();
   void OnFilesChecked(absl::StatusOr<FileChecker::Findings> findings);
-  // Notices that an operator has put damaged files back.
+  void OutdateFileCheck();
   void RecheckDamagedFiles();
   void OnBrokenChain(const std::string& base, const absl::Status& status);
   void OnUntested(const absl::Status& status);
@@ -127,10 +130,9 @@ class BackupScheduler {
   std::shared_ptr<const Timeline> timeline_;
   std::shared_ptr<const Timeline> usable_;
   std::optional<Tail> listed_tail_;  // the WalArchiver's tail before that listing
-  bool is_stale_ = true;             // the archive has changed since that listing
-  bool is_taking_over_ = true;
-  bool is_listing_ = false;
-  bool is_tidying_ = false;
+  StateMachine<ListingState, kListingTransitions> listing_;
+  bool is_taking_over_ = true;  // until a listing has brought the faults that others recorded
+  bool is_tidying_ = false;     // a merge or deletion runs
   bool is_finishing_ = false;
   uint64_t bulk_jobs_ = 0;  // finished bases, checks and tests; each outdates running listings
   uint64_t jobs_listed_ = 0;
@@ -139,21 +141,20 @@ class BackupScheduler {
   absl::Duration rests_until_ = -absl::InfiniteDuration();  // no base for the amount of log
   absl::Duration swept_at_ = -absl::InfiniteDuration();
 
-  std::unique_ptr<BaseUpload> base_;
-  std::unique_ptr<RestoreTestRun> restore_test_;
+  StateMachine<BackupJob, kJobTransitions> job_;
+  std::unique_ptr<BaseUpload> base_;              // only in its job
+  std::unique_ptr<RestoreTestRun> restore_test_;  // likewise
   FileChecker::Findings files_;
   uint64_t damaged_bytes_ = 0;
   absl::Duration bulk_begun_at_;
-  bool is_checking_ = false;
-  bool is_checked_ = false;  // since the last base backup or restore test
-  bool must_check_ = true;   // whether or not a restore test is due
+  StateMachine<FileCheckState, kFileCheckTransitions> file_check_;
   Backoff base_backoff_;
   Backoff proof_backoff_;
   Backoff recheck_backoff_;
   Backoff repair_backoff_;              // for bases that replace a chain which does not restore
   std::string proved_base_;             // the base of the running restore test
   std::set<std::string> broken_bases_;  // their chains do not restore, despite older tests
-  bool suspects_damage_ = false;
+  bool suspects_damage_ = false;        // a merge has met damage since the last restore test
   std::optional<absl::Time> proved_at_;
   absl::Duration next_proof_at_ = -absl::InfiniteDuration();  // the earliest scheduled test
   absl::Status proof_failure_;

@@ -5,6 +5,7 @@
 
 #include "server/backup/archive/header.h"
 #include "server/backup/archive/shipping/encryption_check.h"
+#include "server/base/check.h"
 #include "server/base/log.h"
 
 namespace etcdd::archive {
@@ -20,9 +21,9 @@ constexpr uint64_t kEntriesPerFileMax = 1 << 16;
 // Only new leaders write entries without a request id, one each.
 constexpr uint64_t kEntriesForUniqueEntry = 16;
 // One wrong answer of the store must not begin a generation.
-constexpr int kLooksBeforeGeneration = 2;
+constexpr int kListingsBeforeGeneration = 2;
 // About three seconds. A new cluster has its bootstrap id sooner.
-constexpr int kLooksForBootstrapId = 7;
+constexpr int kListingsForBootstrapId = 7;
 
 Ancestry AncestryAtStart(const Context& context) {
   const std::optional<LocalRecord>& record = context.directory.record;
@@ -66,21 +67,22 @@ void WalArchiver::WhenShipped(Shipped done) {
 }
 
 void WalArchiver::LookAgain() {
-  looks_again_ = true;
+  is_listing_requested_ = true;
   Wake();
 }
 
 void WalArchiver::Finish() {
-  finish_at_ = source_.index();
-  retry_at_ = looked_at_ = -absl::InfiniteDuration();
+  shutdown_ = Shutdown{.last_index = source_.index()};
+  retry_at_ = listed_at_ = -absl::InfiniteDuration();
   // A failover may follow, and then the record shows which entries this member shares.
   if (tail_.has_value() && !HasBacklog()) UpdateLocalRecord();
   Step();
 }
 
 bool WalArchiver::finished() const {
-  if (finish_failed_ || !source_.ready()) return true;
-  return tail_.has_value() ? tail_->position.index >= finish_at_ : !source_.leads();
+  ETCDD_CHECK(shutdown_.has_value());
+  if (shutdown_->has_failed || !source_.ready()) return true;
+  return tail_.has_value() ? tail_->position.index >= shutdown_->last_index : !source_.leads();
 }
 
 absl::Duration WalArchiver::Lag(uint64_t archived_index) const {
@@ -90,6 +92,27 @@ absl::Duration WalArchiver::Lag(uint64_t archived_index) const {
 }
 
 // --- What is due ---------------------------------------------------------------------------------
+
+UploadFacts WalArchiver::Facts() const {
+  const absl::Duration now = context_.now();
+  const absl::Duration listing_interval =
+      ships() ? options_.shipper_look_interval : options_.follower_look_interval;
+  return {
+      .state = state_.get(),
+      .heartbeat = heartbeat_.get(),
+      .is_store_writable = store_ == StoreState::kWritable,
+      .leads = source_.leads(),
+      .is_its_turn = IsItsTurn(),
+      .is_finishing = shutdown_.has_value(),
+      .has_tail = tail_.has_value(),
+      .generation_has_file = tail_ && tail_->position.index >= tail_->generation.first_index,
+      .has_backlog = HasBacklog(),
+      .has_origins = !origins_.empty(),
+      .is_listing_requested = is_listing_requested_,
+      .is_listing_due = now - listed_at_ >= listing_interval,
+      .is_log_due = ships() && (now - shipped_at_ >= options_.ship_interval || waiter_ ||
+                                shutdown_ || tail_->position.index < due_index_ || IsFileFull())};
+}
 
 bool WalArchiver::HasBacklog() const {
   return !tail_.has_value() || tail_->position.index < source_.index();
@@ -123,7 +146,7 @@ void WalArchiver::OnApplied() {
   marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), !source_.keeps_up()});
   Wake();
   // By the next tick a fast cluster's entries would have to be read back from the WAL's files.
-  if (ships_ && !busy_since_.has_value() && IsFileFull()) Step();
+  if (ships() && !busy_since_.has_value() && IsFileFull()) Step();
 }
 
 void WalArchiver::Wake() {
@@ -134,8 +157,11 @@ void WalArchiver::Wake() {
 
 void WalArchiver::Tick() {
   timer_ = 0;
-  if (HasBacklog() || busy_since_.has_value() || !store_checked_ || !origins_.empty() ||
-      looks_again_ || (ships_ ? heartbeat_is_due_ || must_look_at_all_ : source_.leads())) {
+  const bool role_has_work =
+      ships() ? state_ == UploadState::kVerifying || heartbeat_ != HeartbeatState::kNotDue
+              : source_.leads();
+  if (HasBacklog() || busy_since_.has_value() || store_ != StoreState::kWritable ||
+      !origins_.empty() || is_listing_requested_ || role_has_work) {
     timer_ = context_.loop->PostAfter(kWalArchiverTick, [this] { Tick(); });
   }
   const absl::Duration now = context_.now();
@@ -161,45 +187,33 @@ void WalArchiver::LimitBacklog() {
 
 void WalArchiver::Step() {
   if (busy_since_.has_value() || context_.now() < retry_at_) return;
-  // A store that takes no files is still listed: old files may have to go, to make room.
-  if (!store_checked_ && !std::exchange(looks_before_check_, false)) return CheckStore();
+  if (store_ == StoreState::kUnchecked) return CheckStore();
+  if (store_ == StoreState::kRefused) store_.MoveTo(StoreState::kUnchecked);
   if (!source_.ready()) {
     still_since_ = context_.now();
     return;
   }
   if (ancestry_.ready_index == 0) ancestry_.ready_index = source_.index();
-  if (finish_at_.has_value() && finished()) return;
-  if (!finish_at_.has_value() && term_ != source_.term()) SetShips(false);
-  if (store_checked_ && !origins_.empty() && !must_look_at_all_) return UploadOrigin();
-  if (looks_again_) return Look(/*at_all=*/true);
-  if (ships_) return StepAsShipper();
-  if (HasBacklog() || source_.leads() || !origins_.empty()) StepAsFollower();
-}
-
-void WalArchiver::StepAsShipper() {
-  if (!store_checked_) return CheckStore();
-  if (!HasBacklog() && !heartbeat_is_due_ && origins_.empty() && !must_look_at_all_) return;
-  const absl::Duration now = context_.now();
-  const bool has_file = tail_->position.index >= tail_->generation.first_index;
-  if (must_look_at_all_) return Look(/*at_all=*/true);
-  // In an archive that was emptied, a heartbeat would make a timeline that holds nothing.
-  const bool awaits_listing = !HasBacklog() && !tail_is_listed_;
-  if (has_file && (awaits_listing || now - looked_at_ >= options_.shipper_look_interval)) {
-    // Whoever a follower stands in for may have begun another generation.
-    return Look(/*at_all=*/!source_.leads() && !finish_at_.has_value());
+  if (shutdown_.has_value() && finished()) return;
+  if (!shutdown_.has_value() && term_ != source_.term()) {
+    MoveTo(TrustsTail(state_.get()) ? UploadState::kFollowing : UploadState::kSearching);
   }
-  if (!HasBacklog()) return UploadHeartbeat();
-  if (now - shipped_at_ >= options_.ship_interval || waiter_ || finish_at_ ||
-      tail_->position.index < due_index_ || IsFileFull()) {
-    Ship();
+  switch (NextUploadStep(Facts())) {
+    case UploadStep::kNone:
+      return;
+    case UploadStep::kCheckStore:
+      return CheckStore();
+    case UploadStep::kListAfterTail:
+      return List(SearchScope::kAfterTail);
+    case UploadStep::kListWholeArchive:
+      return List(SearchScope::kWholeArchive);
+    case UploadStep::kUploadOrigin:
+      return UploadOrigin();
+    case UploadStep::kUploadHeartbeat:
+      return UploadHeartbeat();
+    case UploadStep::kUploadLog:
+      return Ship();
   }
-}
-
-void WalArchiver::StepAsFollower() {
-  if (finish_at_.has_value()) return Look(/*at_all=*/!tail_.has_value());
-  if (source_.leads()) return Look(/*at_all=*/true);
-  if (context_.now() - looked_at_ < options_.follower_look_interval) return;
-  Look(/*at_all=*/must_look_at_all_ || IsItsTurn());
 }
 
 // --- Finding the tail ----------------------------------------------------------------------------
@@ -210,67 +224,70 @@ void WalArchiver::CheckStore() {
       context_.shipping, lifetime_,
       [store = context_.store] { return store->Check(objects::Access::kWrite); },
       [this](const absl::Status& status) {
-        store_checked_ = status.ok();
-        looks_before_check_ = !status.ok();
+        store_.MoveTo(status.ok() ? StoreState::kWritable : StoreState::kRefused);
         EndWork(status);
       });
 }
 
-void WalArchiver::Look(bool at_all) {
+void WalArchiver::List(SearchScope scope) {
   BeginWork();
-  if (at_all) term_ = source_.term();
-  auto done = [this, at_all](absl::StatusOr<ResumePoint> result) {
-    OnLooked(at_all, std::move(result));
+  auto done = [this, scope](absl::StatusOr<ResumePoint> result) {
+    OnListed(scope, std::move(result));
   };
-  if (at_all) return resume_point_finder_.LookAtAll(tail_, ancestry_, done);
-  resume_point_finder_.LookBehind(*tail_, done);
+  if (scope == SearchScope::kAfterTail) return resume_point_finder_.LookBehind(*tail_, done);
+  term_ = source_.term();
+  resume_point_finder_.LookAtAll(tail_, ancestry_, done);
 }
 
-void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePoint> result) {
-  looked_at_ = context_.now();
-  if (at_all) looks_again_ = false;
-  tail_is_listed_ = result.ok() && result->tail.has_value();
-  // A shipper that cannot list goes on: what it writes can do no harm.
+void WalArchiver::OnListed(SearchScope scope, absl::StatusOr<ResumePoint> result) {
+  listed_at_ = context_.now();
+  if (scope == SearchScope::kWholeArchive) is_listing_requested_ = false;
+  const bool has_tail = result.ok() && result->tail.has_value();
+  if (heartbeat_ != HeartbeatState::kNotDue) {
+    heartbeat_.MoveTo(has_tail ? HeartbeatState::kReady : HeartbeatState::kAwaitsListing);
+  }
+  // An uploader that cannot list goes on: what it writes can do no harm.
   if (!result.ok()) return EndWork(result.status());
-  if (result->tail.has_value()) {
-    const Tail& found = *result->tail;
-    const bool is_behind = tail_ && found.position.index < tail_->position.index;
-    // The leader may write a second timeline, and does not look for this one. If a follower holds
-    // back its next entries, the leader's timeline gets ahead, and all members choose it.
-    const bool has_twin = std::ranges::any_of(
-        result->origins, [](const Origin& one) { return one.reason == Origin::Reason::kMerge; });
-    const bool other_ships =
-        (result->by_other && !is_behind) || (has_twin && found.position.index < source_.index());
-    if (at_all) origins_ = std::move(result->origins);
-    SetTail(found);
-    must_look_at_all_ = false;
-    if (finish_at_.has_value() || source_.leads()) {
-      SetShips(at_all || ships_ || finish_at_.has_value());
-    } else {
-      SetShips(ships_ ? !other_ships : at_all && IsItsTurn());
-    }
-    return EndWork(absl::OkStatus());
-  }
-  if (at_all && (ships_ || IsItsTurn()) && (store_checked_ || result->before_gap.has_value())) {
-    must_look_at_all_ = true;
-    // If the archive has grown since the last look, the others get their full time again.
-    if (std::exchange(unconfirmed_, result->reason) != result->reason) {
-      unconfirmed_looks_ = 0;
-      gap_since_.reset();
-    }
-    if ((result->others_may_continue && OthersMayFillGap()) || !IsConfirmed(*result)) {
-      return EndWork(absl::AbortedError(result->reason));
-    }
-    return BeginGeneration(*std::move(result), kEntriesForUniqueEntry);
-  }
-  must_look_at_all_ = true;
-  finish_failed_ = finish_at_.has_value() && !ships_;
+  has_tail ? OnTailFound(scope, *std::move(result)) : OnNoTail(scope, *std::move(result));
+}
+
+void WalArchiver::OnTailFound(SearchScope scope, ResumePoint result) {
+  const Tail& found = *result.tail;
+  const bool is_behind = tail_ && found.position.index < tail_->position.index;
+  // The leader may write a second timeline, and does not look for this one. If a follower holds
+  // back its next entries, the leader's timeline gets ahead, and all members choose it.
+  const bool has_twin = std::ranges::any_of(
+      result.origins, [](const Origin& one) { return one.reason == Origin::Reason::kMerge; });
+  const bool other_uploads =
+      (result.by_other && !is_behind) || (has_twin && found.position.index < source_.index());
+  if (scope == SearchScope::kWholeArchive) origins_ = std::move(result.origins);
+  SetTail(found);
+  MoveTo(StateAfterListing(Facts(), scope, other_uploads));
   EndWork(absl::OkStatus());
 }
 
+void WalArchiver::OnNoTail(SearchScope scope, ResumePoint result) {
+  DoubtTail();
+  const bool may_begin = scope == SearchScope::kWholeArchive && (ships() || IsItsTurn()) &&
+                         (store_ == StoreState::kWritable || result.before_gap.has_value());
+  if (!may_begin) {
+    if (shutdown_.has_value()) shutdown_->has_failed = !ships();
+    return EndWork(absl::OkStatus());
+  }
+  // If the archive has grown since the last listing, the others get their full time again.
+  if (std::exchange(unconfirmed_, result.reason) != result.reason) {
+    unconfirmed_listings_ = 0;
+    gap_since_.reset();
+  }
+  if ((result.others_may_continue && OthersMayFillGap()) || !IsConfirmed(result)) {
+    return EndWork(absl::AbortedError(result.reason));
+  }
+  BeginGeneration(std::move(result), kEntriesForUniqueEntry);
+}
+
 bool WalArchiver::IsConfirmed(const ResumePoint& result) {
-  return ++unconfirmed_looks_ >=
-         (result.awaits_bootstrap_id ? kLooksForBootstrapId : kLooksBeforeGeneration);
+  return ++unconfirmed_listings_ >=
+         (result.awaits_bootstrap_id ? kListingsForBootstrapId : kListingsBeforeGeneration);
 }
 
 void WalArchiver::BeginGeneration(ResumePoint result, uint64_t entries) {
@@ -296,8 +313,7 @@ void WalArchiver::BeginGeneration(ResumePoint result, uint64_t entries) {
                {"reason", result.reason}});
     origins_ = result.origins;
     SetTail(start);
-    must_look_at_all_ = false;
-    SetShips(true);
+    MoveTo(UploadState::kUploading);
     EndWork(absl::OkStatus());
   };
   source_.Read(first, first, 1, lifetime_.Guard(begin));
@@ -316,7 +332,7 @@ void WalArchiver::UploadOrigin() {
       [store = context_.store, origin] { return WriteOrigin(*store, origin); },
       [this](const absl::Status& status) {
         if (status.ok()) origins_.pop_back();
-        must_look_at_all_ |= absl::IsFailedPrecondition(status);
+        if (absl::IsFailedPrecondition(status)) DoubtTail();
         EndWork(status);
       });
 }
@@ -330,7 +346,7 @@ void WalArchiver::Ship() {
   if (waiter_.has_value() && waiter_->index >= first) last = std::min(last, waiter_->index);
   const auto on_read = [this](absl::StatusOr<std::vector<raft::Entry>> entries) {
     if (entries.ok()) return Upload(*std::move(entries));
-    must_look_at_all_ = true;
+    DoubtTail();
     EndWork(absl::AbortedError(entries.status().message()));
   };
   source_.Read(first, last, options_.file_bytes, lifetime_.Guard(on_read));
@@ -350,9 +366,14 @@ void WalArchiver::Upload(std::vector<raft::Entry> entries) {
     mark.is_late |= mark.time - now > kClockSkewMax;
     mark.time = std::min(mark.time, now);
   }
-  LogUpload upload{
-      *tail_, std::move(entries), std::move(marks), source_.rules(), options_.earlier_run,
-      tag_,   context_.NewTag(),  last_step_};
+  LogUpload upload{.previous = *tail_,
+                   .entries = std::move(entries),
+                   .marks = std::move(marks),
+                   .rules = source_.rules(),
+                   .earlier_run = options_.earlier_run,
+                   .tag = tag_,
+                   .step_tag = context_.NewTag(),
+                   .last_step = last_step_};
   upload.previous.keys = source_.keys();
   context_.Run(
       context_.shipping, lifetime_,
@@ -364,12 +385,12 @@ void WalArchiver::Upload(std::vector<raft::Entry> entries) {
 
 void WalArchiver::OnShipped(absl::StatusOr<UploadedLog> shipped) {
   if (!shipped.ok()) return EndWork(shipped.status());
-  heartbeat_is_due_ = false;
+  heartbeat_.MoveTo(HeartbeatState::kNotDue);
   last_step_ = shipped->last_step;
   shipped_bytes_ += shipped->file.stored_bytes;
   // Another member may have begun a generation while this one's first file was on its way.
   if (shipped->file.previous_index < tail_->generation.first_index && !source_.leads()) {
-    must_look_at_all_ = true;
+    DoubtTail();
   }
   SetTail(shipped->tail);
   on_progress_();
@@ -380,16 +401,15 @@ void WalArchiver::ScheduleHeartbeat() {
   const absl::Duration interval = options_.HeartbeatInterval();
   heartbeat_timer_ = context_.loop->PostAfter(interval, [this, interval] {
     ScheduleHeartbeat();
-    if (!ships_ || finish_at_.has_value() || context_.now() - shipped_at_ < interval / 2) return;
-    heartbeat_is_due_ = true;
-    tail_is_listed_ = false;
+    if (!ships() || shutdown_.has_value() || context_.now() - shipped_at_ < interval / 2) return;
+    heartbeat_.MoveTo(HeartbeatState::kAwaitsListing);
     Wake();
   });
 }
 
 void WalArchiver::UploadHeartbeat() {
   BeginWork();
-  tail_is_listed_ = false;
+  heartbeat_.MoveTo(HeartbeatState::kAwaitsListing);  // in case this attempt fails
   File file;
   file.kind = FileKind::kHeartbeat;
   file.generation = tail_->generation;
@@ -404,8 +424,10 @@ void WalArchiver::UploadHeartbeat() {
         context_.shipping, lifetime_,
         [store = context_.store, file] { return store->Put(file.Name(), EncodeHeader(file, {})); },
         [this](const absl::Status& status) {
-          heartbeat_is_due_ = !status.ok();
-          if (status.ok()) on_progress_();
+          if (status.ok()) {
+            heartbeat_.MoveTo(HeartbeatState::kNotDue);
+            on_progress_();
+          }
           EndWork(status);
         });
   }));
@@ -419,7 +441,7 @@ void WalArchiver::SetTail(const Tail& tail) {
   }
   tail_ = tail;
   gap_since_.reset();
-  unconfirmed_looks_ = 0;
+  unconfirmed_listings_ = 0;
   if (tail.position.index >= tail.generation.first_index) UpdateLocalRecord();
   source_.Hold(tail.unique_entry.index != 0 ? tail.unique_entry.index : tail.position.index + 1);
   marks_.DropBefore(tail.position.index + 1);
@@ -427,13 +449,15 @@ void WalArchiver::SetTail(const Tail& tail) {
 }
 
 void WalArchiver::UpdateLocalRecord() {
-  const LocalRecord record{tail_->generation.timeline, tail_->position.index,
-                           tail_->position.revision,   context_.directory.fingerprint,
-                           /*restored_before=*/0,      context_.UrlHash(),
-                           options_.is_encrypted};
+  const LocalRecord record{.timeline = tail_->generation.timeline,
+                           .index = tail_->position.index,
+                           .revision = tail_->position.revision,
+                           .fingerprint = context_.directory.fingerprint,
+                           .url_hash = context_.UrlHash(),
+                           .is_encrypted = options_.is_encrypted};
   const std::optional<LocalRecord> old = std::exchange(ancestry_, Ancestry{record}).record;
   const bool is_recent =
-      !finish_at_.has_value() && context_.now() - recorded_at_ < kHeartbeatInterval;
+      !shutdown_.has_value() && context_.now() - recorded_at_ < kHeartbeatInterval;
   if (old.has_value() && old->timeline == record.timeline && is_recent) return;
   recorded_at_ = context_.now();
   context_.Run(
@@ -448,12 +472,19 @@ void WalArchiver::UpdateLocalRecord() {
       });
 }
 
-void WalArchiver::SetShips(bool ships) {
-  if (std::exchange(ships_, ships) == ships) return;
+void WalArchiver::DoubtTail() {
+  MoveTo(ships() ? UploadState::kVerifying : UploadState::kSearching);
+}
+
+void WalArchiver::MoveTo(UploadState next) {
+  ETCDD_CHECK(next == UploadState::kSearching || tail_.has_value());
+  const bool has_shipped = ships();
+  state_.MoveTo(next);
+  if (ships() == has_shipped) return;
   still_since_ = context_.now();
   AnswerWaiter();
-  if (finish_at_.has_value()) return;
-  if (!ships) {
+  if (shutdown_.has_value()) return;
+  if (!ships()) {
     ETCDD_LOG(kInfo, "this member leaves the backup to whoever leads");
     return;
   }
@@ -472,10 +503,10 @@ void WalArchiver::SetShips(bool ships) {
 
 void WalArchiver::AnswerWaiter() {
   if (!waiter_.has_value()) return;
-  const bool goes_on = ships_ && failure_.ok();
+  const bool goes_on = ships() && failure_.ok();
   if (goes_on && tail_->position.index < waiter_->index) return;
   absl::StatusOr<Tail> answer = absl::AbortedError("the entries before it are not shipped");
-  if (ships_ && tail_->position.index == waiter_->index) {
+  if (ships() && tail_->position.index == waiter_->index) {
     answer = *tail_;
     answer->position.revision = waiter_->revision;
   }
@@ -484,17 +515,20 @@ void WalArchiver::AnswerWaiter() {
 }
 
 void WalArchiver::BeginWork() {
+  ETCDD_CHECK(!busy_since_.has_value());
   Wake();
   busy_since_ = context_.now();
 }
 
 void WalArchiver::EndWork(const absl::Status& status) {
+  ETCDD_CHECK(busy_since_.has_value());
   busy_since_.reset();
   const absl::Duration now = context_.now();
   if (status.ok()) {
     // A store that lists and takes no files has not recovered.
-    const bool must_write = ships_ && (HasBacklog() || heartbeat_is_due_);
-    if (!failure_.ok() && store_checked_ && (!must_write || shipped_at_ >= retry_at_)) {
+    const bool must_write = ships() && (HasBacklog() || heartbeat_ != HeartbeatState::kNotDue);
+    if (!failure_.ok() && store_ == StoreState::kWritable &&
+        (!must_write || shipped_at_ >= retry_at_)) {
       ETCDD_LOG(kInfo, "the backup store works again");
       failure_ = absl::OkStatus();
     }
@@ -503,7 +537,7 @@ void WalArchiver::EndWork(const absl::Status& status) {
   }
   retry_at_ = now + retry_pause_;
   retry_pause_ = std::min(2 * retry_pause_, kRetryPauseMax);
-  finish_failed_ = finish_at_.has_value() && retry_pause_ >= kRetryPauseMax / 4;
+  if (shutdown_.has_value()) shutdown_->has_failed = retry_pause_ >= kRetryPauseMax / 4;
   if (absl::IsAborted(status)) return;
   failure_ = status;
   ++failures_;

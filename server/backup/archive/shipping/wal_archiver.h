@@ -11,6 +11,8 @@
 // While the archive has all applied entries, the uploading member writes a heartbeat each minute.
 // So a restore can tell an idle cluster from one whose writes did not arrive.
 //
+// upload_plan.h has its states and decisions. This class gathers the facts and runs the steps.
+//
 // Confined to the loop.
 
 #include <cstdint>
@@ -26,6 +28,7 @@
 #include "server/backup/archive/shipping/log_upload.h"
 #include "server/backup/archive/shipping/marks.h"
 #include "server/backup/archive/shipping/resume_point_finder.h"
+#include "server/backup/archive/shipping/upload_plan.h"
 #include "server/base/lifetime.h"
 #include "server/base/log/repeated_lines.h"
 
@@ -45,14 +48,15 @@ class WalArchiver {
 
   // Makes the member compare the whole archive with its log, even while the cluster is idle.
   void LookAgain();
-  bool is_looking_again() const { return looks_again_; }
+  bool is_looking_again() const { return is_listing_requested_; }
 
   // Call at shutdown. Uploads all entries applied so far at once, even on a follower.
   void Finish();
+  // Requires: Finish was called.
   bool finished() const;
 
   // Whether this member is uploading. If so, tail() is set.
-  bool ships() const { return ships_; }
+  bool ships() const { return Uploads(state_.get()); }
   // The end of this member's history in the archive, as far as the member knows.
   const std::optional<Tail>& tail() const { return tail_; }
   const Ancestry& ancestry() const { return ancestry_; }
@@ -70,7 +74,12 @@ class WalArchiver {
     int64_t revision = 0;
     Shipped done;
   };
+  struct Shutdown {
+    uint64_t last_index = 0;  // it waits for the entries up to here
+    bool has_failed = false;
+  };
 
+  UploadFacts Facts() const;
   bool HasBacklog() const;
   bool IsFileFull() const;
   bool IsItsTurn() const;
@@ -83,12 +92,12 @@ class WalArchiver {
   void LimitBacklog();
   // Starts the next operation that is due, unless one is running.
   void Step();
-  void StepAsShipper();
-  void StepAsFollower();
 
   void CheckStore();
-  void Look(bool at_all);
-  void OnLooked(bool at_all, absl::StatusOr<ResumePoint> result);
+  void List(SearchScope scope);
+  void OnListed(SearchScope scope, absl::StatusOr<ResumePoint> result);
+  void OnTailFound(SearchScope scope, ResumePoint result);
+  void OnNoTail(SearchScope scope, ResumePoint result);
   // Whether enough listings in a row have led to this new generation.
   bool IsConfirmed(const ResumePoint& result);
   // Tries to start `entries` entries before the last applied one, so that the generation contains a
@@ -103,7 +112,8 @@ class WalArchiver {
 
   void SetTail(const Tail& tail);
   void UpdateLocalRecord();
-  void SetShips(bool ships);
+  void MoveTo(UploadState next);
+  void DoubtTail();
   void AnswerWaiter();
   void BeginWork();
   // Ends the running operation and starts the next.
@@ -114,19 +124,15 @@ class WalArchiver {
   Source& source_;
   const std::function<void()> on_progress_;
   const uint32_t tag_;
-  int unconfirmed_looks_ = 0;  // how many listings in a row have led to unconfirmed_
+  int unconfirmed_listings_ = 0;  // how many listings in a row have led to unconfirmed_
   ResumePointFinder resume_point_finder_;
   Marks marks_;
 
   std::optional<Tail> tail_;
-  bool ships_ = false;
-  bool store_checked_ = false;
-  bool looks_before_check_ = false;
-  bool heartbeat_is_due_ = false;
-  bool finish_failed_ = false;
-  bool must_look_at_all_ = true;  // the tail may be wrong
-  bool looks_again_ = false;
-  bool tail_is_listed_ = false;  // for the next attempt at a heartbeat
+  StateMachine<UploadState, kUploadTransitions> state_;
+  StateMachine<StoreState, kStoreTransitions> store_;
+  StateMachine<HeartbeatState, kHeartbeatTransitions> heartbeat_;
+  bool is_listing_requested_ = false;  // by LookAgain, until a listing of the whole archive ends
   Ancestry ancestry_;
   std::vector<Origin> origins_;  // the tail's timeline lacks them
   std::optional<File> last_step_;
@@ -134,11 +140,11 @@ class WalArchiver {
   uint64_t term_ = 0;        // the raft term of the last full listing
   uint64_t due_index_ = 0;   // up to here, files are uploaded without a pause
   std::optional<Waiter> waiter_;
-  std::optional<uint64_t> finish_at_;  // the last index that shutdown waits for
+  std::optional<Shutdown> shutdown_;
 
   // Readings of the monotonic clock.
   std::optional<absl::Duration> busy_since_;
-  absl::Duration looked_at_ = -absl::InfiniteDuration();
+  absl::Duration listed_at_ = -absl::InfiniteDuration();
   absl::Duration shipped_at_ = -absl::InfiniteDuration();
   absl::Duration recorded_at_ = -absl::InfiniteDuration();  // the LocalRecord was written
   absl::Duration retry_at_ = -absl::InfiniteDuration();

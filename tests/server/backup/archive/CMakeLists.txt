@@ -18,3 +18,4 @@ etcdd_test(
     etcdd_test_support
     etcdd_whole_log
     PkgConfig::libzstd)
+etcdd_test(NAME shipping_plans_test SOURCES plans_test.cc DEPENDS etcdd_shipping)

@@ -75,6 +75,12 @@ bool Leadership::Reaches(uint64_t member) const {
          parts_.clock->Monotonic() - answer->second.at < options_.election_timeout / 2;
 }
 
+bool Leadership::AnswersHeartbeats(uint64_t member) const {
+  const auto answer = last_answers_.find(member);
+  return answer != last_answers_.end() &&
+         parts_.clock->Monotonic() - answer->second.at <= options_.election_timeout / 3;
+}
+
 bool Leadership::ExpectsLeader() const {
   if (leader_ != raft::kNoNode) return true;
   return deposed_ && parts_.clock->Monotonic() - vacant_since_ < options_.election_timeout;
@@ -207,14 +213,11 @@ uint64_t Leadership::Successor(uint64_t failed) const {
   // A failing storage leaves one try, and the preferred site may share it.
   const bool uses_priorities = !parts_.member->stopped() && StorageKeepsUp();
   std::tuple<bool, bool, uint64_t, uint64_t, absl::Duration> best_rank;
-  const absl::Duration lately = parts_.clock->Monotonic() - options_.election_timeout / 3;
   for (const raft::PeerStatus& peer : status.peers) {
     if (peer.id == status.id || peer.learner || !Reaches(peer.id)) continue;
     const absl::Duration since =
         parts_.network->ActiveSince(peer.id).value_or(absl::InfiniteDuration());
-    const auto answer = last_answers_.find(peer.id);
-    const std::tuple rank(answer != last_answers_.end() && answer->second.at >= lately,
-                          parts_.can_serve(peer.id),
+    const std::tuple rank(AnswersHeartbeats(peer.id), parts_.can_serve(peer.id),
                           uses_priorities && peer.id != failed ? parts_.rank(peer.id) : 0,
                           std::min(peer.match, status.hard_state.commit), -since);
     if (best != 0 && rank <= best_rank) continue;
@@ -229,8 +232,15 @@ void Leadership::WatchWal() {
   const raft::NodeStatus status = parts_.raft_status();
   const auto own = std::ranges::find(status.peers, status.id, &raft::PeerStatus::id);
   if (own == status.peers.end()) return;
-  const auto stalled = stall_watch_.Check({status.last_index, status.hard_state.commit, own->match},
-                                          parts_.clock->Monotonic());
+  const std::vector<uint64_t> voters = parts_.cluster->Voters();
+  const auto answering =
+      std::ranges::count_if(voters, [this](uint64_t id) { return AnswersHeartbeats(id); });
+  const StallWatch::Log log{
+      .last = status.last_index,
+      .committed = status.hard_state.commit,
+      .synced = own->match,
+      .others_have_quorum = static_cast<size_t>(answering) > voters.size() / 2};
+  const auto stalled = stall_watch_.Check(log, parts_.clock->Monotonic());
   if (!stalled.has_value() || status.transfer_target != raft::kNoNode) return;
   ETCDD_LOG(kWarn, "the leader's disk stalls while the others commit; transferring leadership",
             {{"stalled-for", base::LogDuration(*stalled)}});

@@ -116,6 +116,7 @@ class Leadership {
   // Whether raft's messages get to this follower and back. They do while it is connected, and also
   // while only the follower can open connections: it then answers heartbeats all the same.
   bool Reaches(uint64_t member) const;
+  bool AnswersHeartbeats(uint64_t member) const;
   void BeginMove(Moving move);
   void TransferIfCaughtUp(Moving& move);
   void FinishMoves();

@@ -20,11 +20,12 @@ inline constexpr int kStallFactor = 4;
 
 class StallWatch {
  public:
-  // Indexes of the leader's log.
   struct Log {
-    uint64_t last = 0;
+    uint64_t last = 0;  // these three are indexes of the leader's log
     uint64_t committed = 0;
     uint64_t synced = 0;  // on the leader's own disk
+    // The voters that answer heartbeats are a quorum without the leader.
+    bool others_have_quorum = true;
   };
 
   // A wait shorter than `wait_min` is never a stall.
@@ -43,10 +44,12 @@ class StallWatch {
     }
     is_following_ = log.synced < followed_.index;
     if (!is_following_) return std::nullopt;
-    // The first entry may have waited for a member that was away, so later ones are timed too.
+    // The first entry may have waited for another member's disk, so later ones are timed too.
     if (log.committed >= timed_.index) {
       others_took_ = std::min(others_took_, now - timed_.seen_at);
       timed_ = newest_;
+    } else if (!log.others_have_quorum) {
+      timed_.seen_at = now;  // the wait for an absent member says nothing about disks
     }
     const absl::Duration waited = now - followed_.seen_at;
     const absl::Duration others = std::max(others_took_, others_usual_);

@@ -97,6 +97,31 @@ TEST_F(LeadershipTest, AVoterThatCannotServeIsNoSuccessorWhateverItsPriority) {
   EXPECT_THAT(core_.transfers, ElementsAre(3));
 }
 
+TEST_F(LeadershipTest, AStalledLeaderHandsOverOnceAFollowerIsBackThoughNoEntryFollows) {
+  raft_.last_index = raft_.peers[1].match = 10;
+  for (int tick = 0; tick < 200; ++tick) {
+    leadership_.OnHeartbeatAnswer(2);
+    leadership_.OnHeartbeatAnswer(4);
+    Advance(kElection / 10);
+  }
+  ASSERT_THAT(core_.transfers, IsEmpty());
+  raft_.hard_state.commit = raft_.peers[2].match = 10;
+  leadership_.OnHeartbeatAnswer(3);
+  Advance(kElection / 10);
+  EXPECT_THAT(core_.transfers, ElementsAre(2));
+}
+
+TEST_F(LeadershipTest, ALeaderStaysIfTheOthersAnsweredAndTheirDisksTookAsLong) {
+  raft_.last_index = 10;
+  for (int tick = 0; tick < 300; ++tick) {
+    if (tick == 200) raft_.hard_state.commit = raft_.peers[1].match = raft_.peers[2].match = 10;
+    leadership_.OnHeartbeatAnswer(2);
+    leadership_.OnHeartbeatAnswer(3);
+    Advance(kElection / 10);
+  }
+  EXPECT_THAT(core_.transfers, IsEmpty());
+}
+
 TEST_F(LeadershipTest, AVoterThatLagsIsNoSuccessor) {
   raft_.peers[1].match = 8;
   leadership_.HandOver([] {});

@@ -1,5 +1,6 @@
 // A careless writer beside a quiet one. The disks need a second for the careless one's backlog.
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -137,8 +138,11 @@ TEST_F(ShareScenario, WithoutTheGateNoWriteWaits) {
   Finish();
 }
 
+// The jitter fills most of the window, so one that shrinks with latency would hold writes back.
 TEST_F(ShareScenario, NoWriteWaitsWhenTheDisksBeginToJitter) {
-  StartThree(/*has_window=*/true, consensus::LogLimits().window_bytes);
+  constexpr uint64_t kWindowBytes = 100 * kValueBytes;
+  StartThree(/*has_window=*/true, kWindowBytes);
+  double fullest = 0;
   for (int i = 0; i < 1000; ++i) {
     if (i == 100) {
       for (SimMember* const each : sim_->cluster().Active()) {
@@ -148,7 +152,9 @@ TEST_F(ShareScenario, NoWriteWaitsWhenTheDisksBeginToJitter) {
     SendCareless(Leader(), PutOf("careless", kValueBytes));
     if (i % 10 == 0) sim_->Send(Leader(), PutOf("quiet", 1), nullptr);
     RunFor(absl::Milliseconds(10));
+    fullest = std::max(fullest, Metric(Leader(), kWindow));
   }
+  EXPECT_GT(fullest, kWindowBytes / 2);
   EXPECT_TRUE(RunUntil(absl::Seconds(2), [this] { return answered_ == 1000; }));
   for (SimMember* const each : sim_->cluster().Active()) EXPECT_EQ(Metric(each, kHeld), 0);
   Finish();

@@ -7,7 +7,7 @@ etcdd_library(
     lease_exchange.cc
     linearizable_reader.cc
     local_member.cc
-    member_events.cc
+    etcd_server_run.cc
     memory_accounting.cc
     proposals.cc
     replacement.cc
@@ -48,9 +48,12 @@ etcdd_library(
     status/serving.cc
     status/serving_rules.cc
     admission/disk_plan.cc
+    entry_proposer.cc
+    space_check.cc
   HEADERS
     bcrypt_queue.h
     components.h
+    entry_proposer.h
     etcd_server.h
     etcd_server_limits.h
     etcd_server_options.h
@@ -58,7 +61,6 @@ etcdd_library(
     linearizable_reader.h
     local_member.h
     member_core.h
-    member_events.h
     memory_accounting.h
     network.h
     proposals.h
@@ -66,6 +68,7 @@ etcdd_library(
     replacement.h
     request_id.h
     request_waiter.h
+    space_check.h
     admission/disk_guard.h
     admission/disk_plan.h
     admission/index_guard.h

@@ -1,7 +1,8 @@
 #pragma once
 
-// Everything that a member consists of. EtcdServer builds it. It passes this list only to the
-// classes that connect the components or report their status; all others use LocalMember.
+// Everything that a member consists of. EtcdServer builds and connects it, and its base class
+// LocalMember shows a part of it. Beside them, only the health report (status/overview.h) sees this
+// list. Every other class names what it needs.
 //
 // Confined to the loop. Components are destroyed from the last to the first.
 
@@ -17,6 +18,7 @@
 #include "server/member/etcd_server_options.h"
 #include "server/member/linearizable_reader.h"
 #include "server/member/network.h"
+#include "server/member/request_id.h"
 #include "server/member/state/apply_loop.h"
 #include "server/member/state/replicated_state.h"
 
@@ -27,11 +29,11 @@ class CompactionRunner;
 class Defragmenter;
 class DiskGuard;
 class DiskWatch;
+class EntryProposer;
 class KeyUsage;
 class LeaderPriority;
 class Leases;
 class Maintenance;
-class MemberEvents;
 class MemoryAccounting;
 class NoSpaceAlarm;
 class Overview;
@@ -41,6 +43,7 @@ class ReadAdmission;
 class Reads;
 class Serving;
 class SnapshotProvider;
+class SpaceCheck;
 class Standbys;
 class Top;
 class Users;
@@ -61,7 +64,7 @@ struct Components {
   ServerMetrics* metrics = host.metrics;
 
   apply::Identity identity;
-  std::unique_ptr<MemberEvents> events;
+  RequestIdGenerator request_ids;
   std::unique_ptr<MemoryAccounting> memory;
   std::unique_ptr<ReplicatedState> state;
   std::unique_ptr<mvcc::StoreHistory> history;
@@ -99,6 +102,8 @@ struct Components {
   std::unique_ptr<Standbys> standbys;
   std::unique_ptr<Serving> serving;
   std::unique_ptr<Proposals> proposals;
+  std::unique_ptr<EntryProposer> proposer;
+  std::unique_ptr<SpaceCheck> space_check;
 
   absl::AnyInvocable<void()> on_ready;  // from Start until the member is ready
   bool stopped = false;

@@ -1,7 +1,8 @@
 #pragma once
 
-// EtcdServer builds, starts and stops the components of one member (components.h). Only code that
-// wires them to services, pages or the process includes this header; the rest uses local_member.h.
+// EtcdServer builds the components of one member (components.h) in etcd_server.cc. In
+// etcd_server_run.cc it starts and stops them, and passes events between them. Only code that wires
+// them to services, pages or the process includes this header; the rest uses local_member.h.
 //
 //   auto server = EtcdServer::Create(parts, options, std::move(bootstrapped));   // blocks: restore
 //   (*server)->SetNetwork(transport, peer_client);              // a member of a cluster
@@ -16,6 +17,7 @@
 // neither a network library nor RocksDB, so the simulator runs this very code.
 
 #include <memory>
+#include <string_view>
 #include <vector>
 
 #include "server/base/lifetime.h"
@@ -26,7 +28,10 @@ namespace etcdd::server {
 
 struct ServingFacts;
 
-class EtcdServer final : public LocalMember {
+class EtcdServer final : public LocalMember,
+                         private consensus::TransportEvents,
+                         private consensus::Application,
+                         private ApplyLoop::Host {
  public:
   using Parts = EtcdServerParts;
 
@@ -46,7 +51,7 @@ class EtcdServer final : public LocalMember {
   // after Stop. It walks all keys and leases: after every event only while those are few.
   void CheckInvariants() const;
 
-  consensus::TransportEvents& events() const;
+  consensus::TransportEvents& events() { return *this; }
   Reads& reads() const { return *own_.reads; }
   ReadAdmission& read_admission() const { return *own_.read_admission; }
   Writes& writes() const { return *own_.writes; }
@@ -69,10 +74,13 @@ class EtcdServer final : public LocalMember {
   absl::Status Restore(Bootstrapped bootstrapped);
   absl::Status MakeRaft(Bootstrapped bootstrapped);
   void MakeWatchHub();
+  void MakeClusterParts();
   void MakeApplyLoop(uint64_t index, uint64_t log_term);
   void MakeRequestPath();
   void MakePolicies(uint64_t snapshot_index);
   void MakeDiskGuard();
+  void MakeCompactionRunner();
+  void MakeProposalPath();
   // Gauges are read on the strand, for each request of /metrics.
   void AddGauges();
   void FastForwardElection();
@@ -84,6 +92,40 @@ class EtcdServer final : public LocalMember {
   void StopAsRemoved();
   // All of Stop but raft.
   void EndService(const absl::Status& status);
+  SnapshotPoint PresentState() const;
+  void WithholdOldLog();
+  void StepSnapshot(raft::Message message);
+
+  // consensus::TransportEvents
+  void OnMessage(raft::Message message) override;
+  SnapshotInstaller::Sink OnImage(const raft::Message& message) override;
+  void OnUnreachable(raft::NodeId id) override;
+  void OnGone(raft::NodeId id) override;
+  void OnSnapshotSent(raft::NodeId id, bool ok) override;
+  void OnRemovedByOthers() override;
+  bool IsRemoved(raft::NodeId id) const override { return cluster().IsRemoved(id); }
+
+  // consensus::Application
+  size_t Apply(absl::Span<const raft::Entry> entries) override;
+  void SendSnapshot(raft::Message message) override;
+  void InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
+                       absl::AnyInvocable<void()> done) override;
+  bool IsAwaited(uint64_t id) const override;
+  bool IsWanted(uint64_t id) const override;
+  bool MarkSent(uint64_t id) override;
+  void OnLost(uint64_t id, consensus::ProposalQueue::Loss loss) override;
+  void OnAppended(uint64_t index, std::string_view data) override;
+  void OnRemovalProposed() override;
+  void OnReadStates(absl::Span<const raft::ReadState> states) override;
+  void OnSoftState(const raft::SoftState& state) override;
+  void OnFatal(const absl::Status& status) override;
+
+  // ApplyLoop::Host
+  uint64_t RoomForResults() const override;
+  bool AwaitsCompaction() const override;
+  void OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) override;
+  void OnSwitched() override;
+  void OnSelfRemoved() override;
 
   Parts& parts_ = own_.host;
   const EtcdServerOptions& options_ = own_.options;

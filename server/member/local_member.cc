@@ -4,24 +4,25 @@
 #include <utility>
 
 #include "server/base/api_error.h"
-#include "server/member/proposals.h"
+#include "server/member/entry_proposer.h"
+#include "server/member/space_check.h"
 #include "server/member/status/serving.h"
 
 namespace etcdd::server {
 
 ProposalId LocalMember::Propose(apply::RequestKind kind, std::string_view body, Done done,
                                 Proposer proposer, const auth::AuthInfo& who) {
-  return own_.proposals->Propose(kind, body, std::move(done), proposer, who);
+  return own_.proposer->Propose(kind, body, std::move(done), proposer, who);
 }
 
 ProposalId LocalMember::ProposeWithinQuota(apply::RequestKind kind, std::string_view body,
                                            int64_t cost, Done done, const auth::AuthInfo& who) {
-  return own_.proposals->ProposeWithinQuota(kind, body, cost, std::move(done), who);
+  return own_.space_check->Propose(kind, body, cost, std::move(done), who);
 }
 
 void LocalMember::ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std::string context,
                                       Done done) {
-  own_.proposals->ProposeMemberChange(type, id, std::move(context), std::move(done));
+  own_.proposer->ProposeMemberChange(type, id, std::move(context), std::move(done));
 }
 
 bool LocalMember::refuses_as_learner() const {

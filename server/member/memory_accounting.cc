@@ -7,28 +7,25 @@
 #include "mvcc/backend/backend.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/consensus/throttle.h"
-#include "server/member/admission/no_space_alarm.h"
 #include "server/member/admission/read_admission.h"
 #include "server/member/etcd_server_limits.h"
-#include "server/member/proposals.h"
 
 namespace etcdd::server {
 
 void MemoryAccounting::SetBudget(const MemoryBudget& memory) {
-  own_.budget = memory;
-  own_.watch_hub->SetRingBytesMax(memory.watch_ring_bytes_max);
-  own_.watch_hub->SetResponseBytesMax(WatchResponseBytesMax(memory));
-  own_.raft->SetLogLimits(
+  budget_ = memory;
+  parts_.watch_hub->SetRingBytesMax(memory.watch_ring_bytes_max);
+  parts_.watch_hub->SetResponseBytesMax(WatchResponseBytesMax(memory));
+  parts_.raft->SetLogLimits(
       consensus::LogLimitsWithin(memory.raft_entries_bytes_max, memory.apply_bytes_max));
-  own_.state->backend()->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
-  if (!own_.stopped) OnTick();
+  parts_.state->backend()->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
+  if (!member_.stopped()) OnTick();
 }
 
 uint64_t MemoryAccounting::BookedBytes() const {
   const mvcc::StoreStats store = member_.store().stats();
-  const base::ClientMemory& clients = *own_.host.clients;
   return store.key_bytes + store.value_bytes() + booked_beside_store_ +
-         Positive(clients.held() - clients.sockets.bytes() + deletions_.bytes());
+         Positive(clients_.held() - clients_.sockets.bytes() + deletions_.bytes());
 }
 
 uint64_t MemoryAccounting::Reconcile(uint64_t process_bytes, absl::FunctionRef<uint64_t()> heap) {
@@ -37,114 +34,106 @@ uint64_t MemoryAccounting::Reconcile(uint64_t process_bytes, absl::FunctionRef<u
   // The loop allocates and frees meanwhile.
   unaccounted_ = Less(used, std::max(before, BookedBytes() + outside_reserve_));
   return member_.store().stats().key_bytes + taken_beside_keys_ + unaccounted_ +
-         Positive(own_.host.clients->held() + deletions_.bytes());
+         Positive(clients_.held() + deletions_.bytes());
 }
 
 // Clients keep a little whatever else grows, or nobody could compact or delete.
 uint64_t MemoryAccounting::OpenBytesMax(uint64_t taken_bytes) const {
-  const uint64_t reserve = own_.budget.transient_bytes_min;
-  return std::max(Less(own_.budget.pool_bytes, taken_bytes + reserve), reserve / 2);
+  const uint64_t reserve = budget_.transient_bytes_min;
+  return std::max(Less(budget_.pool_bytes, taken_bytes + reserve), reserve / 2);
 }
 
 void MemoryAccounting::LimitClients(uint64_t taken_bytes) {
-  const MemoryBudget& budget = own_.budget;
-  outside_reserve_ = kProgramBytes + StorageBytesMax(budget);
-  if (budget.limit_bytes == 0) return;
-  base::ClientMemory& clients = *own_.host.clients;
-  clients.open_bytes_max = static_cast<int64_t>(OpenBytesMax(taken_bytes));
-  clients.reserve_bytes = static_cast<int64_t>(budget.transient_bytes_min);
-  clients.newcomer_bytes_max = static_cast<int64_t>(budget.newcomer_bytes);
-  clients.requests_bytes_max = static_cast<int64_t>(budget.requests_bytes_max);
-  clients.replies_bytes_max = static_cast<int64_t>(budget.replies_bytes_max);
+  outside_reserve_ = kProgramBytes + StorageBytesMax(budget_);
+  if (budget_.limit_bytes == 0) return;
+  clients_.open_bytes_max = static_cast<int64_t>(OpenBytesMax(taken_bytes));
+  clients_.reserve_bytes = static_cast<int64_t>(budget_.transient_bytes_min);
+  clients_.newcomer_bytes_max = static_cast<int64_t>(budget_.newcomer_bytes);
+  clients_.requests_bytes_max = static_cast<int64_t>(budget_.requests_bytes_max);
+  clients_.replies_bytes_max = static_cast<int64_t>(budget_.replies_bytes_max);
 }
 
 void MemoryAccounting::Measure() {
-  const MemoryBudget& budget = own_.budget;
-  const mvcc::StoreStats store = own_.state->store().stats();
-  const mvcc::WatchStats watches = own_.watch_hub->stats();
-  const lease::Lessor& lessor = own_.state->lessor();
-  base::ClientMemory& clients = *own_.host.clients;
+  const mvcc::StoreStats store = parts_.state->store().stats();
+  const mvcc::WatchStats watches = parts_.watch_hub->stats();
+  const lease::Lessor& lessor = parts_.state->lessor();
   const uint64_t unaccounted = unaccounted_;
   const uint64_t auth_bytes = member_.auth().bytes();
   booked_beside_store_ =
-      lessor.bytes() + auth_bytes + watches.ring_bytes + own_.raft->MemoryBytes();
+      lessor.bytes() + auth_bytes + watches.ring_bytes + parts_.raft->MemoryBytes();
 
   index_guard_.Settle([this](uint64_t id) {
-    return own_.proposals->waiter().Contains(id) || own_.raft->throttle().HoldsAnyUpTo(id);
+    return parts_.is_awaited(id) || parts_.raft->throttle().HoldsAnyUpTo(id);
   });
   const bool is_exhausted =
       store.key_bytes + booked_beside_store_ + outside_reserve_ + unaccounted >
-      UsableBytes(budget.sized_for_bytes());
+      UsableBytes(budget_.sized_for_bytes());
   index_guard_.Update(store, lessor,
-                      {watches.watchers, Positive(clients.lasting.bytes()),
+                      {watches.watchers, Positive(clients_.lasting.bytes()),
                        is_exhausted ? unaccounted : 0, auth_bytes});
   bytes_unseen_by_guard_ = 0;
 
   // The ring counts as full, so that it does not take memory back from those who watch.
-  member_bytes_ = index_guard_.bytes() + (watches.watchers > 0 ? budget.watch_ring_bytes_max : 0);
+  member_bytes_ = index_guard_.bytes() + (watches.watchers > 0 ? budget_.watch_ring_bytes_max : 0);
   // Unlike keys, these disconnect nobody: one client's logins must not end the watches of another.
   const uint64_t borrowed =
-      auth_bytes + Less(own_.raft->MemoryBytes(), budget.raft_entries_bytes_max);
+      auth_bytes + Less(parts_.raft->MemoryBytes(), budget_.raft_entries_bytes_max);
   taken_beside_keys_ =
-      member_bytes_ - store.key_bytes + borrowed + own_.read_admission->wanted_bytes();
+      member_bytes_ - store.key_bytes + borrowed + parts_.read_admission->wanted_bytes();
   LimitClients(member_bytes_ + borrowed + unaccounted + Positive(deletions_.bytes()));
-  clients.NoteRoom();
-  if (member_.ready() || own_.stopped) return;
+  clients_.NoteRoom();
+  if (member_.ready() || member_.stopped()) return;
   // A lease may come with the log or an image, after the storage was opened.
-  absl::Status fits = CheckLeaseEndFits(store, lessor, budget);
+  absl::Status fits = CheckLeaseEndFits(store, lessor, budget_);
   if (fits.ok()) return;
-  own_.host.strand->Post(lifetime_.Guard([this, fits = std::move(fits)] { member_.Fail(fits); }));
+  member_.strand().Post(lifetime_.Guard([this, fits = std::move(fits)] { member_.Fail(fits); }));
 }
 
 void MemoryAccounting::OnWritten(uint64_t bytes) {
   bytes_unseen_by_guard_ += bytes;
-  if (bytes_unseen_by_guard_ > own_.budget.index_bytes_max / kIndexPartUnseenMax) Measure();
+  if (bytes_unseen_by_guard_ > budget_.index_bytes_max / kIndexPartUnseenMax) Measure();
 }
 
 void MemoryAccounting::OnTick() {
   member_.auth().tokens().DropExpired();
   Measure();
-  base::ClientMemory& clients = *own_.host.clients;
-  clients.watches_wait = own_.watch_hub->stats().waits_for_memory;
+  clients_.watches_wait = parts_.watch_hub->stats().waits_for_memory;
   // A member with less memory than others must not be sent what it cannot hold.
-  if (index_guard_.state() == IndexGuard::State::kFull) {
-    own_.no_space->Raise(/*cost=*/0, [] {});
-  }
-  if (own_.budget.limit_bytes == 0) return;
-  clients.DisconnectLargest(static_cast<int64_t>(OpenBytesMax(member_bytes_)));
-  if (own_.host.process_bytes == nullptr) return;
-  const uint64_t room = Less(UsableBytes(own_.budget.sized_for_bytes()),
-                             own_.host.process_bytes() + own_.read_admission->running_bytes());
+  if (index_guard_.state() == IndexGuard::State::kFull) parts_.raise_no_space();
+  if (budget_.limit_bytes == 0) return;
+  clients_.DisconnectLargest(static_cast<int64_t>(OpenBytesMax(member_bytes_)));
+  if (parts_.process_bytes == nullptr) return;
+  const uint64_t room = Less(UsableBytes(budget_.sized_for_bytes()),
+                             parts_.process_bytes() + parts_.read_admission->running_bytes());
   // Always some, so that clients go on if the caches have nothing to give.
-  clients.resident_bytes_max =
-      clients.held() + std::max(static_cast<int64_t>(room), clients.reserve_bytes / 4);
+  clients_.resident_bytes_max =
+      clients_.held() + std::max(static_cast<int64_t>(room), clients_.reserve_bytes / 4);
 }
 
 std::vector<MemoryPart> MemoryAccounting::Parts() const {
-  const mvcc::StoreStats store = own_.state->store().stats();
-  const mvcc::WatchStats watches = own_.watch_hub->stats();
-  const MemoryBudget& most = own_.budget;
-  const base::ClientMemory& clients = *own_.host.clients;
-  const uint64_t open_max = Positive(clients.open_bytes_max);
-  const uint64_t transient_max = Positive(clients.free() + clients.transient.bytes());
+  const mvcc::StoreStats store = parts_.state->store().stats();
+  const mvcc::WatchStats watches = parts_.watch_hub->stats();
+  const uint64_t open_max = Positive(clients_.open_bytes_max);
+  const uint64_t transient_max = Positive(clients_.free() + clients_.transient.bytes());
   return {
-      {"values", store.value_bytes(), most.values_bytes_max},
-      {"index", store.key_bytes, most.index_bytes_max},
-      {"leases", own_.state->lessor().bytes(), most.index_bytes_max},
-      {"auth", member_.auth().bytes(), most.pool_bytes},
+      {"values", store.value_bytes(), budget_.values_bytes_max},
+      {"index", store.key_bytes, budget_.index_bytes_max},
+      {"leases", parts_.state->lessor().bytes(), budget_.index_bytes_max},
+      {"auth", member_.auth().bytes(), budget_.pool_bytes},
       {"watches", watches.watcher_bytes, open_max},
       {"connections",
-       Positive(clients.open.bytes() + clients.newcomers.bytes() + clients.in_reserve.bytes()),
+       Positive(clients_.open.bytes() + clients_.newcomers.bytes() + clients_.in_reserve.bytes()),
        open_max},
-      {"storage", own_.state->backend()->MemoryBytes(), StorageBytesMax(most)},
-      {"raft_entries", own_.raft->MemoryBytes(), most.raft_entries_bytes_max},
-      {"requests", Positive(clients.requests() + clients.keepalives.bytes()), transient_max},
-      {"replies", Positive(clients.unread_text.bytes()) + own_.read_admission->running_bytes(),
+      {"storage", parts_.state->backend()->MemoryBytes(), StorageBytesMax(budget_)},
+      {"raft_entries", parts_.raft->MemoryBytes(), budget_.raft_entries_bytes_max},
+      {"requests", Positive(clients_.requests() + clients_.keepalives.bytes()), transient_max},
+      {"replies", Positive(clients_.unread_text.bytes()) + parts_.read_admission->running_bytes(),
        transient_max},
-      {"replied_values", Positive(clients.unread_records.bytes()), transient_max},
-      {"backups", own_.read_admission->backups().bytes(), own_.read_admission->backups_bytes_max()},
-      {"deletions", Positive(deletions_.bytes()), most.pool_bytes},
-      {"watch_ring", watches.ring_bytes, most.watch_ring_bytes_max}};
+      {"replied_values", Positive(clients_.unread_records.bytes()), transient_max},
+      {"backups", parts_.read_admission->backups().bytes(),
+       parts_.read_admission->backups_bytes_max()},
+      {"deletions", Positive(deletions_.bytes()), budget_.pool_bytes},
+      {"watch_ring", watches.ring_bytes, budget_.watch_ring_bytes_max}};
 }
 
 void MemoryAccounting::AddGauges() {
@@ -152,7 +141,7 @@ void MemoryAccounting::AddGauges() {
   for (size_t i = 0; i < parts.size(); ++i) {
     const auto show = [&](std::string_view name, std::string_view help,
                           uint64_t MemoryPart::*field) {
-      own_.metrics->registry.AddGaugeFunction(
+      member_.metrics().registry.AddGaugeFunction(
           name, help, {{"part", std::string(parts[i].name)}},
           [alive = lifetime_.token(), this, i, field] {
             return alive ? static_cast<double>(Parts()[i].*field) : 0.0;

@@ -7,7 +7,9 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -17,6 +19,8 @@
 
 namespace etcdd::server {
 
+class ReadAdmission;
+
 struct MemoryPart {
   std::string_view name;
   uint64_t bytes = 0;
@@ -25,13 +29,25 @@ struct MemoryPart {
 
 class MemoryAccounting {
  public:
-  MemoryAccounting(LocalMember* member, Components* own) : member_(*member), own_(*own) {
+  // Borrowed, outliving this.
+  struct Dependencies {
+    LocalMember* member = nullptr;
+    MemoryBudget* budget = nullptr;  // other components read it
+    ReplicatedState* state = nullptr;
+    mvcc::WatchHub* watch_hub = nullptr;
+    consensus::RaftLoop* raft = nullptr;
+    ReadAdmission* read_admission = nullptr;
+    std::function<uint64_t()> process_bytes;  // as in EtcdServerParts
+    std::function<bool(ProposalId)> is_awaited;
+    std::function<void()> raise_no_space;
+  };
+  explicit MemoryAccounting(Dependencies parts) : parts_(std::move(parts)) {
     LimitClients(/*taken_bytes=*/0);
   }
 
   // Replaces EtcdServerOptions::memory. Another thread limits the values (daemon/memory.h).
   void SetBudget(const MemoryBudget& memory);
-  const MemoryBudget& budget() const { return own_.budget; }
+  const MemoryBudget& budget() const { return budget_; }
   std::vector<MemoryPart> Parts() const;
   IndexGuard& index_guard() { return index_guard_; }
   // Set aside for deletions that are not answered yet.
@@ -57,9 +73,11 @@ class MemoryAccounting {
   uint64_t OpenBytesMax(uint64_t taken_bytes) const;
   void LimitClients(uint64_t taken_bytes);
 
-  LocalMember& member_;
-  Components& own_;
-  IndexGuard index_guard_{&own_.budget};
+  const Dependencies parts_;
+  LocalMember& member_ = *parts_.member;
+  MemoryBudget& budget_ = *parts_.budget;
+  base::ClientMemory& clients_ = *member_.client_memory();
+  IndexGuard index_guard_{&budget_};
   base::MemoryAccount deletions_;
   uint64_t bytes_unseen_by_guard_ = 0;  // of batches
   uint64_t member_bytes_ = 0;           // of the pool: keys, leases, recent revisions

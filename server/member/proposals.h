@@ -1,15 +1,14 @@
 #pragma once
 
-// Proposes entries, and answers each proposer once: with the result of its entry, a timeout, or
-// the stop of the member. Every answer but the result comes from base::AnswerForWrite.
+// The proposals of this member that wait for their entries. It answers each once: with the result
+// of its entry, a timeout, or the stop of the member. Every answer but the result comes from
+// base::AnswerForWrite.
 //
 // Confined to the loop.
 
 #include <atomic>
 #include <functional>
 #include <memory>
-#include <string>
-#include <string_view>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
@@ -20,17 +19,29 @@
 
 namespace etcdd::server {
 
+class CompactionRunner;
+class NoSpaceAlarm;
+
 class Proposals {
  public:
-  Proposals(LocalMember* member, Components* own)
-      : member_(*member), own_(*own), ids_(own->identity.member_id, own->host.clock->Wall()) {}
+  // Borrowed, outliving this.
+  struct Parts {
+    LocalMember* member = nullptr;
+    RequestIdGenerator* ids = nullptr;
+    consensus::ProgressObserver* progress = nullptr;  // may be null
+    const Leadership* leadership = nullptr;           // names the cause of a timeout
+    // A reply may have to wait for one of these.
+    ApplyLoop* apply = nullptr;
+    Reads* reads = nullptr;
+    NoSpaceAlarm* no_space = nullptr;
+    const std::unique_ptr<CompactionRunner>* compactions = nullptr;  // a snapshot replaces it
+  };
+  Proposals(const Parts& parts, absl::Duration timeout) : parts_(parts), timeout_(timeout) {}
 
-  // As in MemberCore.
-  ProposalId Propose(apply::RequestKind kind, std::string_view body, Done done, Proposer proposer,
-                     const auth::AuthInfo& who);
-  ProposalId ProposeWithinQuota(apply::RequestKind kind, std::string_view body, int64_t cost,
-                                Done done, const auth::AuthInfo& who);
-  void ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std::string context, Done done);
+  // Call one of these before raft gets the entry.
+  void Add(ProposalId id, apply::RequestKind kind, size_t bytes, const auth::AuthInfo& who,
+           Done done);
+  void AddMemberChange(const raft::ConfChange& change, Done done);
   // The client has given up: its write is answered at once, and not made if it still waits for a
   // leader (SRV-023). One that was sent may happen all the same.
   void Withdraw(ProposalId id);
@@ -51,15 +62,15 @@ class Proposals {
   void FailLateReplies(const absl::Status& status);
   void FailAll(const absl::Status& status);
 
-  RequestIdGenerator& ids() { return ids_; }
+  RequestIdGenerator& ids() { return *parts_.ids; }
   const RequestWaiter& waiter() const { return waiter_; }
 
  private:
   void ReadLateReply(ProposalId id, base::MemoryOwner* owner, Reads::Attempt attempt, Done done);
 
-  LocalMember& member_;
-  Components& own_;
-  RequestIdGenerator ids_;
+  const Parts parts_;
+  LocalMember& member_ = *parts_.member;
+  const absl::Duration timeout_;
   RequestWaiter waiter_;
   Proposed on_proposed_;
   // Writes that are applied, while a reader makes their replies.

@@ -26,6 +26,8 @@ x-member: &member
 x-environment: &environment
   ETCD_DATA_DIR: /var/lib/etcd
   ETCD_ENABLE_CONSOLE: "true"
+  # History stays until it fills the quota. Then the oldest goes, but never the last five minutes.
+  ETCD_AUTO_COMPACTION_MIN_RETENTION: 5m
   # One volume for all three.
   ETCD_BACKUP_URL: file:///var/backups/etcd
   # If all three members are empty and the archive is not, they wait, unless this is true.

@@ -96,6 +96,7 @@ absl::Status CheckListenerFlags(const FlagValues& values) {
 // a time in both modes, and of a time etcd takes the nanoseconds for revisions: next to none is
 // ever compacted then.
 absl::Status FillCompaction(const FlagValues& values, Config* config) {
+  config->auto_compaction_retention_min = values.Duration("auto-compaction-min-retention");
   const std::string mode = values.Text("auto-compaction-mode");
   std::string retention = values.Text("auto-compaction-retention");
   if (retention.empty()) retention = "0";

@@ -225,11 +225,11 @@ uint64_t GarbagePressure::PutBytesPerSecondMax() const {
   return std::max(kPutBytesPerSecondMin, (limit_bytes - std::min(limit_bytes, used_bytes)) / 2);
 }
 
-void KeepGrowingTables(uint64_t size_bytes_max, uint64_t newer_bytes,
+void KeepGrowingTables(uint64_t grown_bytes_max, uint64_t newer_bytes,
                        std::vector<TableState>* tables) {
   uint64_t bytes = newer_bytes;
   for (const TableState& table : *tables) bytes += table.live_bytes() + table.growth_bytes;
-  if (bytes < GrownBytesMax(size_bytes_max)) return;
+  if (bytes < grown_bytes_max) return;
   for (TableState& table : *tables) {
     if (table.growth_bytes == 0) continue;
     table.is_kept = true;

@@ -9,6 +9,7 @@
 //
 // Pure functions. Private to this folder.
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -86,13 +87,16 @@ struct CleanupPlan {
   GarbagePressure pressure;        // none without a step: slower puts would not help
 };
 
-// The growth of loaded tables never raises the size above this. The rest is for clients' writes.
-inline uint64_t GrownBytesMax(uint64_t size_bytes_max) { return size_bytes_max / 8 * 7; }
+// The growth of loaded tables never raises the size above this. The rest is for clients' writes:
+// an eighth, and at least `spare_bytes`.
+inline uint64_t GrownBytesMax(uint64_t size_bytes_max, uint64_t spare_bytes = 0) {
+  return std::min(size_bytes_max / 8 * 7, size_bytes_max - std::min(size_bytes_max, spare_bytes));
+}
 
 // Marks the tables that a rewrite would enlarge as kept, if the live data would otherwise exceed
-// GrownBytesMax. Their garbage stays until all of their records are deleted, or the data fits.
+// `grown_bytes_max`. Their garbage stays until all of their records are deleted, or the data fits.
 // `newer_bytes` is the data that is not in `tables` yet.
-void KeepGrowingTables(uint64_t size_bytes_max, uint64_t newer_bytes,
+void KeepGrowingTables(uint64_t grown_bytes_max, uint64_t newer_bytes,
                        std::vector<TableState>* tables);
 
 CleanupPlan PlanCleanup(const CleanupState& state);

@@ -186,7 +186,8 @@ class RocksBackend : public Backend {
                std::shared_ptr<rocksdb::WriteBufferManager> memtables,
                std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<Health> health,
                std::shared_ptr<RocksSpace> space, std::shared_ptr<CleanerLink> link,
-               TableCuts* cuts, std::optional<int64_t> quota_bytes, bool keeps_tables)
+               TableCuts* cuts, std::optional<int64_t> quota_bytes, uint64_t spare_bytes,
+               bool keeps_tables)
       : disk_(std::move(disk)),
         db_(std::move(db)),
         families_(families),
@@ -197,7 +198,7 @@ class RocksBackend : public Backend {
         space_(std::move(space)),
         link_(std::move(link)),
         keeps_tables_(keeps_tables),
-        sizes_(db_.get(), families_, SizeBytesMax(quota_bytes)),
+        sizes_(db_.get(), families_, SizeBytesMax(quota_bytes), spare_bytes),
         cleaner_({.compaction = {db_.get(), families_, space_.get(), cuts, &stop_cleaner_},
                   .sizes = &sizes_,
                   .views = &views_,
@@ -210,6 +211,12 @@ class RocksBackend : public Backend {
   // Call it once the files are known to be complete, and in a format of this release.
   void StartCleaner() {
     link_->Connect(&cleaner_, &sizes_);
+    // A flush that holds up a caller is tried in any case. If it fails, the member starts again,
+    // and that frees the WAL's preallocated space.
+    space_->LetFlushesWait([this] {
+      return !is_flush_awaited_ && !AreMemtablesFull(families_.key) &&
+             !AreMemtablesFull(families_.other);
+    });
     // After a torn manifest the start may be refused, and a rescue needs the files as they are.
     // If the member goes on, its first write starts the cleaner.
     awaits_first_write_ = keeps_tables_;
@@ -217,6 +224,7 @@ class RocksBackend : public Backend {
   }
 
   ~RocksBackend() override {
+    space_->LetFlushesWait(nullptr);
     link_->Connect(nullptr, nullptr);
     stop_cleaner_ = true;
     cleaner_.Stop();
@@ -317,7 +325,8 @@ class RocksBackend : public Backend {
   }
   // RocksDB flushes when one family's memtable is full, or at 7/8 of the limit for all.
   MemtableUsage Memtables() const override {
-    return {memtables_->memory_usage(), memtables_->mutable_memtable_memory_usage(),
+    const uint64_t all = memtables_->memory_usage();
+    return {all, space_->has_waiting_flush() ? all : memtables_->mutable_memtable_memory_usage(),
             std::min<uint64_t>(memtable_bytes_max_, memtables_->buffer_size() / 8 * 7)};
   }
   void SetMemory(const BackendMemory& memory) override {
@@ -341,7 +350,10 @@ class RocksBackend : public Backend {
   // One at a time: each adds a memtable to those that wait, and too many of them hold up writes.
   rocksdb::Status FlushFamilies() {
     const absl::MutexLock lock(&flush_mu_);
-    return db_->Flush(rocksdb::FlushOptions(), {families_.other, families_.key});
+    is_flush_awaited_ = true;
+    rocksdb::Status status = db_->Flush(rocksdb::FlushOptions(), {families_.other, families_.key});
+    is_flush_awaited_ = false;
+    return status;
   }
 
   void RefreshRoom() {
@@ -350,13 +362,16 @@ class RocksBackend : public Backend {
     full_.store(full);
     link_->SetMemtablesFill(full || memtables_->memory_usage() > memtables_->buffer_size() / 2);
   }
-  bool IsFull(rocksdb::ColumnFamilyHandle* family, int level0_files_max) const {
+  bool AreMemtablesFull(rocksdb::ColumnFamilyHandle* family) const {
     uint64_t memtables = 0;
     (void)db_->GetIntProperty(family, rocksdb::DB::Properties::kNumImmutableMemTable, &memtables);
+    return memtables >= kWaitingMemtablesMax;
+  }
+  bool IsFull(rocksdb::ColumnFamilyHandle* family, int level0_files_max) const {
     std::string text;
     int files = 0;
     (void)db_->GetProperty(family, rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
-    return memtables >= kWaitingMemtablesMax ||
+    return AreMemtablesFull(family) ||
            (absl::SimpleAtoi(text, &files) && files >= level0_files_max && !AwaitsDiskSpace());
   }
 
@@ -372,6 +387,7 @@ class RocksBackend : public Backend {
   const std::shared_ptr<CleanerLink> link_;
   std::atomic<bool> keeps_tables_;
   absl::Mutex flush_mu_;
+  std::atomic<bool> is_flush_awaited_ = false;  // by FlushFamilies
 
   std::atomic<uint64_t> unchecked_bytes_ = 0;  // written since Write last asked RocksDB
   // When RocksDB was last asked. A memtable holds many times what is written in between.
@@ -396,7 +412,8 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& dir
 
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
     const std::string& directory, const BackendMemory& memory,
-    const std::shared_ptr<base::HeldPaths>& held, std::optional<int64_t> quota_bytes) {
+    const std::shared_ptr<base::HeldPaths>& held, std::optional<int64_t> quota_bytes,
+    uint64_t spare_bytes) {
   const std::shared_ptr<rocksdb::FileSystem> files = HeldFiles(held);
 #if ETCDD_MUTEX_SAFE_FILES
   const auto db_files = std::make_shared<MutexSafeFiles>(files, directory);
@@ -449,7 +466,7 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   auto backend = std::make_unique<RocksBackend>(
       std::move(disk), std::unique_ptr<rocksdb::DB>(db), families, db_options.write_buffer_manager,
       family_options.cache, std::move(health), std::move(space), std::move(link), cuts.get(),
-      quota_bytes, keeps_tables);
+      quota_bytes, spare_bytes, keeps_tables);
 #if ETCDD_MUTEX_SAFE_FILES
   status = db_files->OnOpened();
   if (!status.ok()) return OpenError(directory, status);

@@ -30,9 +30,11 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& dir
 // The same, with all files reached through `held`. The form above holds `directory` by itself.
 // `quota_bytes` is the value of --quota-backend-bytes, if the caller knows it. It sets the limit
 // for garbage, and how far the cleanup may enlarge loaded data. SizeInUseBytes counts that growth
-// in advance, so it may exceed SizeBytes (ADR 0030).
+// in advance, so it may exceed SizeBytes (ADR 0030). The growth leaves at least `spare_bytes` of
+// the quota free.
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
     const std::string& directory, const BackendMemory& memory,
-    const std::shared_ptr<base::HeldPaths>& held, std::optional<int64_t> quota_bytes = {});
+    const std::shared_ptr<base::HeldPaths>& held, std::optional<int64_t> quota_bytes = {},
+    uint64_t spare_bytes = 0);
 
 }  // namespace etcdd::mvcc

@@ -208,7 +208,7 @@ absl::StatusOr<CleanupPlan> RocksCleaner::MeasureAndPlan() {
   }
   const bool kept_before = std::ranges::any_of(state_.tables, &TableState::is_kept);
   state_.tables = meter_.States(parts_.views->Sequences());
-  KeepGrowingTables(parts_.sizes->size_bytes_max(), parts_.sizes->BytesAfter(measured_flush_),
+  KeepGrowingTables(parts_.sizes->grown_bytes_max(), parts_.sizes->BytesAfter(measured_flush_),
                     &state_.tables);
   if (!kept_before && parts_.sizes->size_bytes_max() > 0 &&
       std::ranges::any_of(state_.tables, &TableState::is_kept)) {

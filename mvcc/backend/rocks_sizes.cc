@@ -25,7 +25,7 @@ uint64_t FileBytes(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family) {
 // the quota: what fits in the files is not refused.
 uint64_t RocksSizes::in_use_bytes() const {
   const uint64_t bytes = in_use_bytes_ + written_bytes_;
-  return std::clamp(GrownBytesMax(size_bytes_max_), bytes, bytes + growth_bytes_);
+  return std::clamp(grown_bytes_max_, bytes, bytes + growth_bytes_);
 }
 
 void RocksSizes::Refresh() {

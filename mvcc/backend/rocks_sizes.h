@@ -21,11 +21,16 @@ namespace etcdd::mvcc {
 class RocksSizes {
  public:
   // `db` must outlive this object. At `size_bytes_max`, the member refuses writes.
-  RocksSizes(rocksdb::DB* db, Families families, uint64_t size_bytes_max)
-      : db_(db), families_(families), size_bytes_max_(size_bytes_max) {
+  // `spare_bytes` is as in GrownBytesMax.
+  RocksSizes(rocksdb::DB* db, Families families, uint64_t size_bytes_max, uint64_t spare_bytes)
+      : db_(db),
+        families_(families),
+        size_bytes_max_(size_bytes_max),
+        grown_bytes_max_(GrownBytesMax(size_bytes_max, spare_bytes)) {
     OnLoaded();
   }
   uint64_t size_bytes_max() const { return size_bytes_max_; }
+  uint64_t grown_bytes_max() const { return grown_bytes_max_; }
 
   // As in Backend.
   uint64_t all_bytes() const { return all_bytes_ + written_bytes_; }
@@ -55,6 +60,7 @@ class RocksSizes {
   rocksdb::DB* const db_;
   const Families families_;
   const uint64_t size_bytes_max_;
+  const uint64_t grown_bytes_max_;
 
   mutable absl::Mutex mu_;
   uint64_t live_bytes_ ABSL_GUARDED_BY(mu_) = 0;

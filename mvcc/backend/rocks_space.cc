@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "rocksdb/db.h"
 #include "server/base/disk/disk_budget.h"
 
 namespace etcdd::mvcc {
@@ -14,6 +15,8 @@ constexpr uint64_t kSpaceCheckBytes = 512 << 10;
 constexpr absl::Duration kPauseWithoutSpace = absl::Minutes(1);
 // Longer than the time between two attempts.
 constexpr absl::Duration kShortageShownFor = absl::Seconds(5);
+// A waiting flush asks for the free space so often.
+constexpr int kFlushRetryMicroseconds = 20'000;
 
 struct RunningCompaction {
   // Weak, because a database that closes does not report the end of its compactions.
@@ -72,6 +75,25 @@ bool RocksSpace::IsShort() const {
 void RocksSpace::TryAgain() {
   const absl::MutexLock lock(&mu_);
   pauses_.clear();
+}
+
+void RocksSpace::LetFlushesWait(std::function<bool()> may_wait) {
+  const absl::MutexLock lock(&flush_mu_);
+  may_wait_ = std::move(may_wait);
+}
+
+bool RocksSpace::MayFlushWait() {
+  const absl::MutexLock lock(&flush_mu_);
+  return may_wait_ != nullptr && may_wait_();
+}
+
+// The cleanup's share is what a flush and a start leave.
+void RocksSpace::OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo& /*info*/) {
+  while (MayFlushWait() && StepBytes() == 0) {
+    has_waiting_flush_ = true;
+    db->GetEnv()->SleepForMicroseconds(kFlushRetryMicroseconds);
+  }
+  has_waiting_flush_ = false;
 }
 
 void RocksSpace::BeginCompaction(uint64_t table) {

@@ -4,9 +4,13 @@
 // so it fails when it has taken its share of the free space. That loses nothing: RocksDB deletes
 // its output, and it is tried again later.
 //
+// A flush that fails stops the member. So one that does not fit waits, while its memtable can stay.
+//
 // Thread-safe. Private to this folder.
 
+#include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -38,6 +42,12 @@ class RocksSpace final : public rocksdb::EventListener,
   // until more space is free. This call ends that backoff.
   void TryAgain();
 
+  // A flush waits for space only while `may_wait` is true. It is called on the flush's thread.
+  // After this call with null, no flush waits.
+  void LetFlushesWait(std::function<bool()> may_wait);
+  bool has_waiting_flush() const { return has_waiting_flush_; }
+  void OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo& info) override;
+
   // Call both on the compacting thread. `table` is the number of an input table, and identifies the
   // compaction across retries.
   void BeginCompaction(uint64_t table);
@@ -53,11 +63,16 @@ class RocksSpace final : public rocksdb::EventListener,
   };
 
   bool Allows(uint64_t oldest_table, uint64_t written_bytes);
+  bool MayFlushWait();
 
   const std::shared_ptr<rocksdb::FileSystem> files_;
   const std::string directory_;
   const std::shared_ptr<const rocksdb::WriteBufferManager> memtables_;
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+
+  std::atomic<bool> has_waiting_flush_ = false;
+  absl::Mutex flush_mu_;
+  std::function<bool()> may_wait_ ABSL_GUARDED_BY(flush_mu_);
 
   mutable absl::Mutex mu_;
   absl::Duration short_until_ ABSL_GUARDED_BY(mu_);

@@ -47,6 +47,8 @@ IndexChange StoreState::ApplyPut(std::string_view key, std::string_view value, i
     change.had_pair = true;
     change.old_revision = path.slot().current();
     change.old_resident = path.slot().resident();
+  } else if (known && make_events_ && path.slot().current().revision.main == rev.main) {
+    deleted_before_[rev.sub] = path.slot().current().revision.sub;
   }
   change.record = EncodeRecord(fields);
   stub_bytes_ += StubHeapBytes(change.record.view());
@@ -89,7 +91,10 @@ bool StoreState::ApplyDeletes(std::string* next, std::string_view end, Revision 
                               std::vector<IndexChange>* changes) {
   TreeIndex::Path path;
   size_t passed = 0;
-  for (bool valid = index_->Seek(*next, &path); valid; valid = index_->Next(&path), ++passed) {
+  // Each delete of a Txn would pass all keys again that the earlier ones have deleted.
+  const auto has_live_keys = [](const Summary& summary) { return summary.usage.keys > 0; };
+  for (bool valid = index_->Seek(*next, &path); valid;
+       valid = index_->NextWhere(has_live_keys, &path), ++passed) {
     path.PrefetchAhead();
     const std::string_view key = path.slot().key();
     if (!end.empty() && key >= end) return false;

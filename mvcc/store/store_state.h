@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
@@ -242,6 +243,9 @@ class StoreState {
   bool make_events_ = false;    // in the open batch
   bool writes_hidden_ = false;  // of the open batch, by backend_
   bool txn_open_ = false;
+  // For the events of the open transaction, by the sub revision of a creation: the earlier change
+  // of its key whose event has the pair from before the transaction.
+  absl::flat_hash_map<int64_t, int64_t> deleted_before_;
   int64_t latest_ = 1;
   int64_t latest_compact_ = -1;
   PendingCompaction accepted_;  // in the open batch; revision -1: none

@@ -170,12 +170,18 @@ void WriteTxn::AddEvent(const IndexChange& change) {
     // WATCH-029: all events of a key changed twice carry the pair of the revision before, but for
     // creations.
     const bool creation = !is_delete && StateOf(record).create_revision == revision_;
-    const auto first = std::find_if(events_.begin(), events_.end(),
-                                    [key](const Event& e) { return e.key == key; });
-    ETCDD_CHECK(first != events_.end());
-    if (!creation) {
-      event.prev_kv = first->prev_kv;
-      event.prev_revision = first->prev_revision;
+    // The key's last event has that pair already. If it is a creation, the deletion before it has.
+    int64_t last = change.old_revision.revision.sub;
+    if (const auto it = state_->deleted_before_.find(last); it != state_->deleted_before_.end()) {
+      last = it->second;
+    }
+    if (creation) {
+      state_->deleted_before_[change.revision.revision.sub] = last;
+    } else if (unlisted_.empty()) {  // the events of a revision with a sweep are dropped
+      const Event& earlier = events_.at(static_cast<size_t>(last));
+      ETCDD_CHECK(earlier.key == key);
+      event.prev_kv = earlier.prev_kv;
+      event.prev_revision = earlier.prev_revision;
     }
   } else if (change.had_pair) {
     if (change.old_resident) event.prev_kv = change.old_record;
@@ -296,6 +302,7 @@ int64_t WriteTxn::End() {
   ETCDD_CHECK(!ended_);
   ended_ = true;
   state_->txn_open_ = false;
+  state_->deleted_before_.clear();
   if (changes_ > 0) {
     state_->latest_ = revision_;
     state_->journal_.CutIfDue(state_->options_.index_record_bytes, revision_, state_->batch_);

@@ -2,12 +2,40 @@
 
 #include <string>
 
+#include "absl/container/flat_hash_set.h"
 #include "proto/rpc.pb.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::apply {
 
-using etcdserverpb::RequestOp;
+namespace {
+
+// A lease may have many keys, so `leases` collects those that are checked already.
+absl::Status CheckTxn(const Access& may, const etcdserverpb::TxnRequest& request,
+                      absl::flat_hash_set<int64_t>* leases) {
+  for (const auto& compare : request.compare()) {
+    ETCDD_RETURN_IF_ERROR(may.Range(compare.key(), compare.range_end()));
+  }
+  for (const auto* ops : {&request.success(), &request.failure()}) {
+    for (const etcdserverpb::RequestOp& op : *ops) {
+      if (op.has_request_range()) {
+        ETCDD_RETURN_IF_ERROR(may.Range(op.request_range().key(), op.request_range().range_end()));
+      } else if (op.has_request_put()) {
+        const auto& put = op.request_put();
+        const int64_t lease = put.lease() != 0 && leases->insert(put.lease()).second ? put.lease() : 0;
+        ETCDD_RETURN_IF_ERROR(may.Put({put.key(), put.value(), lease, put.prev_kv(), false, false}));
+      } else if (op.has_request_delete_range()) {
+        const auto& erased = op.request_delete_range();
+        ETCDD_RETURN_IF_ERROR(may.DeleteRange({erased.key(), erased.range_end(), erased.prev_kv()}));
+      } else if (op.has_request_txn()) {
+        ETCDD_RETURN_IF_ERROR(CheckTxn(may, op.request_txn(), leases));
+      }
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
 
 absl::Status Access::Range(std::string_view key, std::string_view range_end) const {
   return auth_->CheckPermission(who_, auth::Access::kRead, {key, range_end});
@@ -26,26 +54,8 @@ absl::Status Access::DeleteRange(const DeleteRangeView& request) const {
 }
 
 absl::Status Access::Txn(const etcdserverpb::TxnRequest& request) const {
-  for (const auto& compare : request.compare()) {
-    ETCDD_RETURN_IF_ERROR(Range(compare.key(), compare.range_end()));
-  }
-  for (const auto* ops : {&request.success(), &request.failure()}) {
-    for (const RequestOp& op : *ops) {
-      if (op.has_request_range()) {
-        ETCDD_RETURN_IF_ERROR(Range(op.request_range().key(), op.request_range().range_end()));
-      } else if (op.has_request_put()) {
-        const auto& put = op.request_put();
-        ETCDD_RETURN_IF_ERROR(
-            Put({put.key(), put.value(), put.lease(), put.prev_kv(), false, false}));
-      } else if (op.has_request_delete_range()) {
-        const auto& erased = op.request_delete_range();
-        ETCDD_RETURN_IF_ERROR(DeleteRange({erased.key(), erased.range_end(), erased.prev_kv()}));
-      } else if (op.has_request_txn()) {
-        ETCDD_RETURN_IF_ERROR(Txn(op.request_txn()));
-      }
-    }
-  }
-  return absl::OkStatus();
+  absl::flat_hash_set<int64_t> leases;
+  return CheckTxn(*this, request, &leases);
 }
 
 absl::Status Access::Lease(int64_t id, auth::Access access) const {

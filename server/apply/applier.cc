@@ -16,6 +16,7 @@
 #include "server/apply/request_reader.h"
 #include "server/apply/txn.h"
 #include "server/apply/txn_ops.h"
+#include "server/apply/wide_txn.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
@@ -41,6 +42,11 @@ ApplyResult Long() {
   ApplyResult result;
   result.is_long = true;
   return result;
+}
+
+// Without the loop's limits, as in a replay, nothing is suspended.
+bool IsWide(const InternalRequest& request, const ApplierParts& parts) {
+  return request.kind == RequestKind::kTxn && parts.changes_at_once_max && IsWideTxn(request.body);
 }
 
 ApplyResult OutOfSpace() {
@@ -86,7 +92,15 @@ ApplyResult Applier::ApplyRequest(const InternalRequest& request, LogPosition po
   const uint64_t raft_term = position.term;
   const bool of_old_etcd =
       request.kind >= RequestKind::kTxn && release().level <= membership::kEtcd36;
-  std::optional<ParsedRequest> read = ReadRequest(request.kind, request.body, of_old_etcd);
+  std::optional<ParsedRequest> read;
+  const auto parse = [&] { read = ReadRequest(request.kind, request.body, of_old_etcd); };
+  if (!IsWide(request, parts_)) {
+    parse();
+  } else if (position.work == nullptr) {
+    return Long();
+  } else if (!position.work->Await(parse)) {
+    return Refuse(ApiError(ErrorId::kStopped));
+  }
   if (!read) {
     return {UnreadableEntry(position.index, raft_term, UnreadableRequestText(request.kind)), {}};
   }
@@ -141,11 +155,13 @@ std::optional<ApplyResult> Applier::FetchValues(absl::Span<const std::string_vie
   const auto read = [keys](const mvcc::ReadTxn& txn) {
     for (const std::string_view key : keys) (void)txn.Lookup(key, /*want_value=*/true);
   };
-  auto budget = mvcc::ReadBudget::OfOneTurn();
-  mvcc::WriteTxn txn = parts_.store->NewWriteTxn();  // it sees the entries before it in the batch
-  read(txn.Within(&budget));
-  txn.End();
-  if (budget.lack() == mvcc::ReadBudget::Lack::kNothing) return std::nullopt;
+  if (keys.size() <= kNarrowTxnPartsMax) {
+    auto budget = mvcc::ReadBudget::OfOneTurn();
+    mvcc::WriteTxn txn = parts_.store->NewWriteTxn();  // it sees the entries before it in the batch
+    read(txn.Within(&budget));
+    txn.End();
+    if (budget.lack() == mvcc::ReadBudget::Lack::kNothing) return std::nullopt;
+  }
   if (work == nullptr) return Long();
   if (work->Await([&] { read(parts_.store->NewReadTxn()); })) return std::nullopt;
   return Refuse(ApiError(ErrorId::kStopped));
@@ -264,14 +280,28 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   });
   if (auto ended = FetchValues(kept, position.work)) return *std::move(ended);
   const bool fits = parts_.quota->Available(cost);
-  std::optional<absl::StatusOr<TxnPath>> path = FindPath(request, position.work);
+  const bool is_wide = IsWide(internal, parts_);
+  std::optional<absl::StatusOr<TxnPath>> path;
+  const auto decide = [&] { path = DecidePath(request, parts_.store->NewReadTxn()); };
+  if (!is_wide) {
+    path = FindPath(request, position.work);
+  } else if (!position.work->Await(decide)) {
+    return Refuse(ApiError(ErrorId::kStopped));
+  }
   if (!path) return Long();
   if (!path->ok()) return Refuse(path->status());
   PrefixQuotas::NewReserves reserves;
   if (PutsAny(request, [this](std::string_view key) { return HasQuota(key); })) {
     const auth::AuthInfo who{std::string(internal.username), internal.auth_revision};
-    absl::Status within = parts_.prefix_quotas->Check({*parts_.store, request, **path},
-                                                      position.awaited ? &who : nullptr, &reserves);
+    std::optional<NetChange> change;
+    const auto sum_up = [&] { change.emplace(*parts_.store, request, **path); };
+    if (!is_wide) {
+      sum_up();
+    } else if (!position.work->Await(sum_up)) {
+      return Refuse(ApiError(ErrorId::kStopped));
+    }
+    absl::Status within =
+        parts_.prefix_quotas->Check(*change, position.awaited ? &who : nullptr, &reserves);
     if (!within.ok()) return Refuse(std::move(within));
   }
   if (position.txn_path != nullptr) *position.txn_path = **path;
@@ -288,7 +318,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   TxnAnswer answer(PairsOfChange(parts_.short_range_keys_max, position.reply_bytes_max));
   TxnCounts counts;
   absl::Status status = RunTxn(request, txn, **std::move(path), *parts_.lessor,
-                               position.awaited ? &answer : nullptr, &counts);
+                               position.awaited ? &answer : nullptr, &counts, position.work);
   txn.End();
   if (!status.ok()) return Refuse(std::move(status));
   if (!reserves.empty()) parts_.prefix_quotas->Begin(reserves);
@@ -308,7 +338,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
     return applied;
   }
   AppendReplyHeader(position.term, &applied.reply);
-  if (answer.complete()) {
+  if (answer.complete() && !is_wide) {
     answer.AppendTo(&applied.reply);
     return applied;
   }
@@ -317,6 +347,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
                            mvcc::ReadBudget* budget) mutable -> absl::StatusOr<base::Reply> {
     ETCDD_RETURN_IF_ERROR(answer.Complete(budget));
     answer.AppendTo(&reply);
+    request.reset();  // or the loop would free it
     return std::move(reply);
   };
   return applied;

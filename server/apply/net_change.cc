@@ -37,8 +37,10 @@ NetChange::NetChange(const mvcc::Store& store, const etcdserverpb::TxnRequest& r
 Growth NetChange::GrowthOf(const mvcc::KeySpan& span) const {
   mvcc::Usage gone;
   mvcc::Usage added;
-  for (const mvcc::KeySpan& deleted : deleted_) {
-    const mvcc::KeySpan part = deleted.Within(span);
+  const auto is_before = [&span](const auto& each) { return each.EndsBefore(span.begin); };
+  for (auto deleted = std::ranges::partition_point(deleted_, is_before);
+       deleted != deleted_.end() && !span.EndsBefore(deleted->begin); ++deleted) {
+    const mvcc::KeySpan part = deleted->Within(span);
     if (!part.empty()) gone += store_.UsageOf(part);
   }
   for (auto put = puts_.lower_bound(span.begin); put != puts_.end(); ++put) {
@@ -59,6 +61,7 @@ void NetChange::Add(const etcdserverpb::TxnRequest& request, const TxnPath& path
       Add(op.request_txn(), path, position);
     } else if (op.has_request_put()) {
       Put(op.request_put().key(), op.request_put().value().size(), op.request_put().ignore_value());
+      standing_.insert(op.request_put().key());
       if (!op.request_put().ignore_value()) update_ = &op.request_put();
     } else if (op.has_request_delete_range()) {
       Delete(op.request_delete_range().key(), op.request_delete_range().range_end());
@@ -78,8 +81,9 @@ void NetChange::Put(std::string_view key, uint64_t value_bytes, bool keeps_value
 void NetChange::Delete(std::string_view key, std::string_view range_end) {
   mvcc::KeySpan span = mvcc::KeySpan::OfRange(key, range_end);
   if (span.empty()) return;
-  for (auto put = puts_.lower_bound(key); put != puts_.end() && span.Contains(put->first); ++put) {
-    put->second.reset();
+  for (auto at = standing_.lower_bound(key); at != standing_.end() && span.Contains(*at);) {
+    if (const auto put = puts_.find(*at); put != puts_.end()) put->second.reset();
+    at = standing_.erase(at);
   }
   deleted_.push_back(std::move(span));
 }

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -57,6 +58,7 @@ class NetChange {
 
   const mvcc::Store& store_;
   Puts puts_;
+  std::set<std::string_view> standing_;  // of a Txn: the puts that no delete has undone
   const etcdserverpb::PutRequest* update_ = nullptr;
   std::vector<mvcc::KeySpan> deleted_;  // after construction: ascending, without overlaps
 };

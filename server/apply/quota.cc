@@ -14,10 +14,6 @@ constexpr uint64_t kEmptyDatabaseBytes = 16 << 10;
 constexpr uint64_t kBytesPerRevision = 16 + 17 + 3;
 constexpr uint64_t kBytesPerLease = 16 + 8 + 4;
 
-uint64_t UncompressedBytes(const StoredData& data) {
-  return kEmptyDatabaseBytes + data.pair_bytes + data.revisions * kBytesPerRevision;
-}
-
 int64_t CostOfPut(const etcdserverpb::RequestOp& op) {
   const etcdserverpb::PutRequest& put = op.request_put();
   return op.has_request_put() ? PutCost(put.key().size(), put.value().size()) : 0;
@@ -41,6 +37,10 @@ int64_t TxnCost(const etcdserverpb::TxnRequest& txn) {
 
 int64_t OuterTxnCost(const etcdserverpb::TxnRequest& txn) {
   return std::max(OuterCost(txn.success()), OuterCost(txn.failure()));
+}
+
+uint64_t UncompressedBytes(const StoredData& data) {
+  return kEmptyDatabaseBytes + data.pair_bytes + data.revisions * kBytesPerRevision;
 }
 
 bool Quota::Available(int64_t cost) const {

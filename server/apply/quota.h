@@ -36,6 +36,9 @@ struct StoredData {
   uint64_t leases = 0;
 };
 
+// What the revisions count for at most. Leases are not included.
+uint64_t UncompressedBytes(const StoredData& data);
+
 class Quota {
  public:
   // `limit_bytes` 0 = kQuotaBytesDefault, negative = no limit. Without `data`, only the backend's

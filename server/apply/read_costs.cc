@@ -6,6 +6,7 @@
 #include "server/apply/compares.h"
 #include "server/apply/txn.h"
 #include "server/apply/txn_ops.h"
+#include "server/apply/wide_txn.h"
 
 namespace etcdd::apply {
 namespace {
@@ -51,6 +52,12 @@ bool HasLongCompare(const etcdserverpb::TxnRequest& request, int64_t keys_max,
 
 bool IsLongRead(const etcdserverpb::TxnRequest& request, int64_t keys_max,
                 const mvcc::ReadTxn& txn) {
+  size_t parts = 0;
+  const auto is_too_many = [&parts](const etcdserverpb::RequestOp& op) {
+    parts += 1 + static_cast<size_t>(op.request_txn().compare_size());
+    return parts > kNarrowTxnPartsMax;
+  };
+  if (AnyOp(request, is_too_many)) return true;
   return HasLongCompare(request, keys_max, txn) || AnyOp(request, [&](const auto& op) {
            return IsLongRead(AnsweredRange(op), keys_max, txn);
          });

@@ -19,7 +19,7 @@ namespace etcdd::apply {
 
 // Whether it looks at more than `keys_max` keys. Then the loop does not try it.
 bool IsLongRead(const mvcc::RangeOptions& range, int64_t keys_max, const mvcc::ReadTxn& txn);
-// The same for any compare of a Txn, and for any compare or range.
+// The same for any compare of a Txn, and for any compare or range. A wide Txn is a long read.
 bool HasLongCompare(const etcdserverpb::TxnRequest& request, int64_t keys_max,
                     const mvcc::ReadTxn& txn);
 bool IsLongRead(const etcdserverpb::TxnRequest& request, int64_t keys_max,

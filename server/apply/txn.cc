@@ -5,15 +5,33 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/read_costs.h"
+#include "server/apply/txn_ops.h"
+#include "server/apply/wide_txn.h"
 #include "server/apply/wire.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/status_macros.h"
+#include "server/base/threads/pausable_work.h"
 
 namespace etcdd::apply {
+
+// Pauses a long entry after so many operations. The store does that only for changes.
+class Pauses {
+ public:
+  explicit Pauses(base::PausableWork* work) : work_(work) {}
+  void OnOperation() {
+    if (work_ != nullptr && ++operations_ % kNarrowTxnPartsMax == 0) work_->Pause();
+  }
+
+ private:
+  base::PausableWork* const work_;
+  size_t operations_ = 0;
+};
+
 namespace {
 
 using base::ApiError;
@@ -21,21 +39,33 @@ using base::ErrorId;
 using etcdserverpb::RequestOp;
 using etcdserverpb::TxnRequest;
 
+bool KeepsSomething(const etcdserverpb::PutRequest& put) {
+  return put.ignore_value() || put.ignore_lease();
+}
+
 // KV-051: one pass over the chosen path in list order, depth first.
 class Verifier {
  public:
-  Verifier(const mvcc::ReadTxn& txn, const mvcc::LeaseAttacher* leases)
-      : txn_(txn), leases_(leases) {}
+  Verifier(const TxnRequest& request, const mvcc::ReadTxn& txn, const mvcc::LeaseAttacher* leases,
+           base::PausableWork* work)
+      : txn_(txn), leases_(leases), pauses_(work) {
+    AnyOp(request, [this](const RequestOp& op) {
+      pauses_.OnOperation();
+      if (KeepsSomething(op.request_put())) undeleted_.insert(op.request_put().key());
+      return false;
+    });
+  }
 
   absl::Status Verify(const TxnRequest& request, const TxnPath& path) {
     const bool succeeded = path[position_++];
     for (const RequestOp& op : succeeded ? request.success() : request.failure()) {
+      pauses_.OnOperation();
       if (op.has_request_range()) {
         ETCDD_RETURN_IF_ERROR(txn_.CheckRangeRevision(op.request_range().revision()));
       } else if (op.has_request_put()) {
         ETCDD_RETURN_IF_ERROR(VerifyPut(op.request_put()));
       } else if (op.has_request_delete_range()) {
-        deletes_.push_back(&op.request_delete_range());
+        NoteDelete(op.request_delete_range());
       } else if (op.has_request_txn()) {
         ETCDD_RETURN_IF_ERROR(Verify(op.request_txn(), path));
       }
@@ -48,29 +78,30 @@ class Verifier {
     if (put.lease() != 0 && !leases_->Exists(put.lease())) {
       return ApiError(ErrorId::kLeaseNotFound);
     }
-    if (!put.ignore_value() && !put.ignore_lease()) return absl::OkStatus();
+    if (!KeepsSomething(put)) return absl::OkStatus();
     ETCDD_ASSIGN_OR_RETURN(auto found, txn_.Lookup(put.key(), /*want_value=*/false));
     // KV-049: the key may exist now and yet be deleted by this Txn before the put's turn; relying
     // on the old value would then find nothing.
-    if (!found.state.exists || DeletedBefore(put.key())) return ApiError(ErrorId::kKeyNotFound);
-    return absl::OkStatus();
+    const bool is_there = found.state.exists && undeleted_.contains(put.key());
+    return is_there ? absl::OkStatus() : ApiError(ErrorId::kKeyNotFound);
   }
 
-  bool DeletedBefore(std::string_view key) const {
-    for (const auto* request : deletes_) {
-      const std::string_view begin = request->key();
-      const std::string_view end = request->range_end();
-      const bool covers = end.empty() ? key == begin
-                                      : key >= begin && (end == mvcc::kToTheEnd || key < end);
-      if (covers) return true;
+  void NoteDelete(const etcdserverpb::DeleteRangeRequest& request) {
+    const std::string_view key = request.key();
+    const std::string_view end = request.range_end();
+    const auto covers = [&](std::string_view each) {
+      return end.empty() ? each == key : end == mvcc::kToTheEnd || each < end;
+    };
+    for (auto at = undeleted_.lower_bound(key); at != undeleted_.end() && covers(*at);) {
+      at = undeleted_.erase(at);
     }
-    return false;
   }
 
   const mvcc::ReadTxn& txn_;
   const mvcc::LeaseAttacher* leases_;  // null for a read-only Txn, which has no puts
   size_t position_ = 0;
-  std::vector<const etcdserverpb::DeleteRangeRequest*> deletes_;
+  Pauses pauses_;
+  absl::btree_set<std::string_view> undeleted_;  // of the keys whose puts keep something
 };
 
 // Response fields of RequestOp and ResponseOp share their numbers.
@@ -104,12 +135,13 @@ class TxnExecutor {
  public:
   // `write` is null for a read-only Txn, `answer` if nobody waits for it.
   TxnExecutor(const mvcc::ReadTxn& read, mvcc::WriteTxn* write, const TxnPath& path,
-              TxnAnswer* answer, TxnCounts* counts)
-      : read_(read), write_(write), path_(path), answer_(answer), counts_(counts) {}
+              TxnAnswer* answer, TxnCounts* counts, base::PausableWork* work)
+      : read_(read), write_(write), path_(path), answer_(answer), counts_(counts), pauses_(work) {}
 
   absl::Status Run(const TxnRequest& request) {
     const bool succeeded = path_[position_++];
     for (const RequestOp& op : succeeded ? request.success() : request.failure()) {
+      pauses_.OnOperation();
       if (op.has_request_txn()) {
         ETCDD_RETURN_IF_ERROR(Run(op.request_txn()));
         continue;
@@ -183,6 +215,7 @@ class TxnExecutor {
   const TxnPath& path_;
   TxnAnswer* const answer_;
   TxnCounts* const counts_;
+  Pauses pauses_;
   size_t position_ = 0;
 };
 
@@ -190,10 +223,10 @@ namespace {
 
 absl::Status Run(const TxnRequest& request, const mvcc::ReadTxn& read, mvcc::WriteTxn* write,
                  const TxnPath& path, const mvcc::LeaseAttacher* leases, TxnAnswer* answer,
-                 TxnCounts* counts) {
+                 TxnCounts* counts, base::PausableWork* work = nullptr) {
   TxnCounts unwanted;
-  ETCDD_RETURN_IF_ERROR(Verifier(read, leases).Verify(request, path));
-  return TxnExecutor(read, write, path, answer, counts != nullptr ? counts : &unwanted)
+  ETCDD_RETURN_IF_ERROR(Verifier(request, read, leases, work).Verify(request, path));
+  return TxnExecutor(read, write, path, answer, counts != nullptr ? counts : &unwanted, work)
       .Run(request);
 }
 
@@ -341,11 +374,12 @@ void TxnAnswer::Append(const TxnRequest& request, Places* next, base::Reply* bod
 }
 
 absl::Status RunTxn(const TxnRequest& request, mvcc::WriteTxn& txn, TxnPath path,
-                    const mvcc::LeaseAttacher& leases, TxnAnswer* answer, TxnCounts* counts) {
-  if (answer == nullptr) return Run(request, txn, &txn, path, &leases, nullptr, counts);
+                    const mvcc::LeaseAttacher& leases, TxnAnswer* answer, TxnCounts* counts,
+                    base::PausableWork* work) {
+  if (answer == nullptr) return Run(request, txn, &txn, path, &leases, nullptr, counts, work);
   answer->request_ = &request;
   answer->path_ = std::move(path);
-  return Run(request, txn, &txn, answer->path_, &leases, answer, counts);
+  return Run(request, txn, &txn, answer->path_, &leases, answer, counts, work);
 }
 
 absl::Status RunReadOnlyTxn(const TxnRequest& request, const mvcc::ReadTxn& txn, base::Reply* body,

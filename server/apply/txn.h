@@ -112,7 +112,7 @@ class TxnAnswer {
   friend class TxnExecutor;
   friend absl::Status RunTxn(const etcdserverpb::TxnRequest& request, mvcc::WriteTxn& txn,
                              TxnPath path, const mvcc::LeaseAttacher& leases, TxnAnswer* answer,
-                             TxnCounts* counts);
+                             TxnCounts* counts, base::PausableWork* work);
   friend absl::Status RunReadOnlyTxn(const etcdserverpb::TxnRequest& request,
                                      const mvcc::ReadTxn& txn, base::Reply* body,
                                      TxnCounts* counts);
@@ -131,12 +131,12 @@ class TxnAnswer {
 
 // Carries out the branches of `path`. `answer` may be null: nobody waits for it, and its ranges are
 // not read. They change nothing, and what they are refused for is found out all the same, so that
-// members agree.
+// members agree. If it runs in `work`, it pauses that now and then.
 // Requires: the request passed rpc/validation. On error nothing was changed.
 // Errors: kLeaseNotFound, kKeyNotFound, kFutureRev, kCompacted; others come from the backend.
 absl::Status RunTxn(const etcdserverpb::TxnRequest& request, mvcc::WriteTxn& txn, TxnPath path,
                     const mvcc::LeaseAttacher& leases, TxnAnswer* answer,
-                    TxnCounts* counts = nullptr);
+                    TxnCounts* counts = nullptr, base::PausableWork* work = nullptr);
 // The same for a read-only Txn, whose answer is appended to `*body`, but for the header. kCompacted
 // may also mean that a compaction overtook it; the budget of `txn` may end it, too.
 absl::Status RunReadOnlyTxn(const etcdserverpb::TxnRequest& request, const mvcc::ReadTxn& txn,

@@ -137,6 +137,9 @@ absl::Status CheckLimits(const Config& config) {
       config.auto_compaction_period < absl::ZeroDuration()) {
     return Invalid("--auto-compaction-retention must not be negative");
   }
+  if (config.auto_compaction_retention_min < absl::ZeroDuration()) {
+    return Invalid("--auto-compaction-min-retention must not be negative");
+  }
   if (config.compact_hash_check_interval <= absl::ZeroDuration()) {
     return Invalid("--compact-hash-check-time must be >0 (set to ",
                    base::LogDuration(config.compact_hash_check_interval), ")");

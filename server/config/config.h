@@ -227,6 +227,8 @@ struct Config {
   CompactionMode auto_compaction_mode = CompactionMode::kPeriodic;
   absl::Duration auto_compaction_period;   // periodic mode; 0: off
   int64_t auto_compaction_revisions = 0;   // revision mode: how many to keep; 0: off
+  // Above 0: history is also compacted when it fills the quota, but so much of it stays.
+  absl::Duration auto_compaction_retention_min;
   int64_t compaction_batch_revisions = 1000;
   // Between two batches; 0: by how long a batch takes, 10 ms at most.
   absl::Duration compaction_sleep_interval;

@@ -6,6 +6,9 @@ etcdd_library(
   DEPENDS etcdd_http etcdd_lifecycle etcdd_net etcdd_process etcdd_transport
   PRIVATE_DEPENDS etcdd_replay)
 
+# The simulator uses it too.
+etcdd_library(NAME etcdd_daemon_upkeep SOURCES upkeep.cc HEADERS upkeep.h DEPENDS etcdd_member)
+
 etcdd_library(
   NAME etcdd_daemon
   SOURCES
@@ -18,7 +21,6 @@ etcdd_library(
     start_line.cc
     take_over.cc
     tracing.cc
-    upkeep.cc
     audit_log.cc
     space_wait.cc
     missing_mount.cc
@@ -35,7 +37,6 @@ etcdd_library(
     start_line.h
     take_over.h
     tracing.h
-    upkeep.h
   DEPENDS
     absl::status
     etcdd_config
@@ -43,6 +44,7 @@ etcdd_library(
     etcdd_audit
     etcdd_backup
     etcdd_console
+    etcdd_daemon_upkeep
     etcdd_discovery
     etcdd_repair
     etcdd_process_health

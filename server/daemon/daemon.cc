@@ -57,6 +57,7 @@
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/repair.h"
 #include "server/lifecycle/restart_loop.h"
+#include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/leader_priority.h"
 #include "server/member/etcd_server.h"
 #include "server/member/status/overview.h"
@@ -193,8 +194,10 @@ class Daemon {
     parts.memory = memory_.budget();
     parts.open_backend = [this](const std::string& path) {
       const MemoryBudget memory = memory_.budget();
-      return mvcc::OpenRocksBackend(path, {memory.block_cache_bytes, memory.write_buffer_bytes},
-                                    held_, config_.quota_backend_bytes);
+      return mvcc::OpenRocksBackend(
+          path, {memory.block_cache_bytes, memory.write_buffer_bytes}, held_,
+          config_.quota_backend_bytes,
+          BytesToEndAlarm(config_.quota_backend_bytes, config_.request_bytes_max));
     };
     parts.receive_state = [](InstallOptions options, const raft::Snapshot& snapshot) {
       options.free_bytes = base::VolumeFreeBytes;
@@ -275,7 +278,8 @@ class Daemon {
                                  [this](v1::Vitals* vitals) { AddVitals(vitals); },
                                  [this](base::Conditions* out) { Report(out); },
                                  config_.auto_compaction_period > absl::ZeroDuration() ||
-                                     config_.auto_compaction_revisions > 0,
+                                     config_.auto_compaction_revisions > 0 ||
+                                     config_.auto_compaction_retention_min > absl::ZeroDuration(),
                                  [this] {
                                    backup_.CheckAgain();
                                    dials_.CheckAgain();
@@ -285,7 +289,7 @@ class Daemon {
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(server_, &metrics_);
     Maintenance* const maintenance = &server_->maintenance();
-    auto_compactor_ = NewAutoCompactor(config_, server_, maintenance);
+    auto_compactor_ = NewAutoCompactor(config_, server_, maintenance, &server_->overview().facts());
     corruption_checker_ = NewCorruptionChecker(config_, server_, maintenance, host_.peer_client());
   }
 
@@ -303,6 +307,7 @@ class Daemon {
     vitals->set_settings_time_ms(absl::ToUnixMillis(settings_watch_.read_at()));
     AddSettings(config_, files, *server_, vitals);
     AddNotes(config_, files, *server_, history_->replaced_at, vitals);
+    if (const auto note = auto_compactor_->Note()) vitals->add_notes(*note);
     if (const auto backup = backup_.status()) ReportBackup(*backup, config_.backup, vitals);
     // Until then its list of members may be an old one.
     if (!server_->ready() || server_->stopped()) {

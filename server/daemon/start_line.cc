@@ -98,6 +98,7 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"backup-restore-timeline", config.backup.restore_timeline},
        {"backup-read-only", config.backup.is_read_only},
        {"auto-disarm-nospace", config.auto_disarm_nospace},
+       {"auto-compaction-min-retention", base::LogDuration(config.auto_compaction_retention_min)},
        {"allow-etcd34-clients", config.allow_etcd34_clients},
        {"experimental-join-etcd-cluster", config.join_etcd_cluster}});
 }

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/apply/quota.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/member/cluster/standbys.h"
@@ -27,10 +28,32 @@ void RaiseCorrupt(LocalMember* server, Maintenance* maintenance, uint64_t member
   maintenance->Alarm(request, [](absl::Status, std::string) {});
 }
 
+HistoryUsage MeasureHistory(const mvcc::Store& store) {
+  const mvcc::Usage usage = store.UsageOf({});
+  const uint64_t all = apply::UncompressedBytes({usage.all_bytes(), store.records()});
+  const uint64_t live = apply::UncompressedBytes({usage.bytes, usage.keys});
+  return {.revision = store.revision(),
+          .compact_revision = store.compact_revision(),
+          .all_bytes = all,
+          .history_bytes = all - std::min(all, live),
+          .is_compacting = store.finished_compact_revision() < store.compact_revision()};
+}
+
+// A standby's quota stops no writes, and the size of a member that is behind is out of date.
+std::vector<MemberSize> SizesOf(const ClusterFacts& cluster) {
+  std::vector<MemberSize> sizes;
+  for (const MemberFacts& member : cluster.members) {
+    if ((member.is_standby && member.is_learner) || member.is_behind) continue;
+    sizes.push_back({member.id, member.size_bytes, member.quota_bytes});
+  }
+  return sizes;
+}
+
 }  // namespace
 
 std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMember* server,
-                                                Maintenance* maintenance) {
+                                                Maintenance* maintenance,
+                                                const ClusterFacts* cluster) {
   AutoCompactor::Parts parts;
   parts.strand = &server->strand();
   parts.clock = &server->clock();
@@ -44,8 +67,12 @@ std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMembe
                            done(std::move(status));
                          });
   };
+  parts.usage = [server] { return MeasureHistory(server->store()); };
+  parts.member_sizes = [cluster] { return SizesOf(*cluster); };
   const AutoCompactionOptions options{config.auto_compaction_mode, config.auto_compaction_period,
-                                      config.auto_compaction_revisions};
+                                      config.auto_compaction_revisions,
+                                      config.auto_compaction_retention_min,
+                                      /*sizes_age_max=*/2 * config.timeouts().Question()};
   return std::make_unique<AutoCompactor>(std::move(parts), options);
 }
 

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "server/config/config.h"
+#include "server/health/facts.h"
 #include "server/membership/peer_client.h"
 #include "server/upkeep/auto_compactor.h"
 #include "server/upkeep/corruption_checker.h"
@@ -19,7 +20,8 @@ class Maintenance;
 
 // What the pointers lead to outlives the result.
 std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMember* server,
-                                                Maintenance* maintenance);
+                                                Maintenance* maintenance,
+                                                const ClusterFacts* cluster);
 std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, LocalMember* server,
                                                         Maintenance* maintenance,
                                                         PeerClient* peers);

@@ -17,6 +17,8 @@ MemberFacts FactsFromReply(const v1::MemberOverview& member, uint64_t due_index)
     if (link.error().empty()) facts.reaches.push_back(link.member_id());
   }
   facts.applied_index = vitals.applied_index();
+  facts.size_bytes = vitals.size_bytes();
+  facts.quota_bytes = vitals.quota_bytes();
   facts.cannot_serve = vitals.cannot_serve() || vitals.disk_is_stalled() || vitals.disk_is_full();
   facts.is_behind = facts.reports_faults && vitals.applied_index() < due_index;
   facts.disk_is_stalled = vitals.disk_is_stalled();

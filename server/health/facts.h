@@ -27,6 +27,8 @@ struct MemberFacts {
   std::vector<uint64_t> reaches;  // the members to which its links work
 
   uint64_t applied_index = 0;
+  uint64_t size_bytes = 0;
+  uint64_t quota_bytes = 0;   // 0: none
   bool cannot_serve = false;  // or only reads and deletes, because its disk is full
   bool is_behind = false;
   bool has_corruption_alarm = false;

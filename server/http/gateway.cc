@@ -1,6 +1,8 @@
 #include "server/http/gateway.h"
 
+#include <algorithm>
 #include <limits>
+#include <string>
 #include <utility>
 
 #include "server/http/gateway_answer.h"
@@ -11,12 +13,26 @@ namespace {
 
 constexpr std::string_view kPrefix = "/v3/";
 constexpr std::string_view kOwnPrefix = "/etcdd/v1/";
+// A request with more fields and elements takes milliseconds to decode, so a worker does that.
+constexpr int kJsonElementsOnLoopMax = 4096;
 
 // Base64 takes 4/3 of its bytes, the rest of a message less than the same again.
 size_t JsonBytesMax(size_t message_bytes_max) {
   return message_bytes_max > std::numeric_limits<size_t>::max() / 2
              ? std::numeric_limits<size_t>::max()
              : 2 * message_bytes_max;
+}
+
+void Dispatch(const GatewayParts& parts, const GatewayRoute& route, GatewayRequest request,
+              absl::StatusOr<std::string> message, std::shared_ptr<net::Http1Exchange> exchange) {
+  if (message.ok() && request.timeout < absl::ZeroDuration()) {
+    message = absl::DeadlineExceededError("context deadline exceeded");
+  }
+  if (!message.ok()) return exchange->Respond(ErrorAnswer(message.status()));
+  auto call = std::make_shared<GatewayCall>(parts, route, std::move(request), *std::move(message),
+                                            std::move(exchange));
+  call->Start();
+  parts.dispatcher->Dispatch(std::shared_ptr<rpc::Call>(std::move(call)));
 }
 
 }  // namespace
@@ -60,16 +76,22 @@ void Gateway::Serve(std::string_view path, std::shared_ptr<net::Http1Exchange> e
 
 void Gateway::ServeUnary(const GatewayRoute& route, GatewayRequest request,
                          std::shared_ptr<net::Http1Exchange> exchange) const {
-  absl::StatusOr<std::string> message =
-      WireFromJson(exchange->request().body, limits_.message_bytes_max, *route.request);
-  if (message.ok() && request.timeout < absl::ZeroDuration()) {
-    message = absl::DeadlineExceededError("context deadline exceeded");
+  const std::string& body = exchange->request().body;
+  const size_t bytes_max = limits_.message_bytes_max;
+  if (std::ranges::count(body, ',') <= kJsonElementsOnLoopMax) {
+    auto message = WireFromJson(body, bytes_max, *route.request);
+    return Dispatch(parts_, route, std::move(request), std::move(message), std::move(exchange));
   }
-  if (!message.ok()) return exchange->Respond(ErrorAnswer(message.status()));
-  auto call = std::make_shared<GatewayCall>(parts_, route, std::move(request),
-                                            *std::move(message), std::move(exchange));
-  call->Start();
-  parts_.dispatcher->Dispatch(std::shared_ptr<rpc::Call>(std::move(call)));
+  const auto is_gone = std::make_shared<bool>(false);
+  exchange->OnCancel([is_gone] { *is_gone = true; });
+  auto decode = [body, bytes_max, &route] { return WireFromJson(body, bytes_max, *route.request); };
+  base::Offload(parts_.encoder, std::move(decode), parts_.strand,
+                [parts = parts_, &route, request = std::move(request), is_gone,
+                 exchange = std::move(exchange)](absl::StatusOr<std::string> message) mutable {
+                  if (*is_gone) return;
+                  Dispatch(parts, route, std::move(request), std::move(message),
+                           std::move(exchange));
+                });
 }
 
 }  // namespace etcdd::http

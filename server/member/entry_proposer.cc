@@ -34,8 +34,11 @@ ProposalId EntryProposer::Propose(RequestKind kind, std::string_view body, Done 
     return ProposalId{0};
   };
   if (parts_.member->stopped()) return refuse(ApiError(ErrorId::kStopped));
-  const size_t sent_bytes = body.size();
-  if (IsOverloaded(sent_bytes)) return refuse(ApiError(ErrorId::kTooManyRequests));
+  if (IsOverloaded(body.size())) return refuse(ApiError(ErrorId::kTooManyRequests));
+  const uint64_t bytes_max =
+      std::min(parts_.options->request_bytes_max, parts_.memory->request_bytes_max);
+  // BodyForLog may parse the body, which takes long if it is large.
+  if (body.size() > bytes_max) return refuse(ApiError(ErrorId::kRequestTooLarge));
   const absl::StatusOr<apply::LogBody> for_log = apply::BodyForLog(kind, body);
   if (!for_log.ok()) return refuse(for_log.status());
   if (for_log->rewritten) body = *for_log->rewritten;
@@ -51,10 +54,7 @@ ProposalId EntryProposer::Propose(RequestKind kind, std::string_view body, Done 
   auto encoded = apply::EncodeForLog(parts_.versions->level(), header, kind, body);
   if (!encoded.ok()) return refuse(encoded.status());
   base::Bytes data = *std::move(encoded);
-  if (std::max(data.size(), sent_bytes) >
-      std::min(parts_.options->request_bytes_max, parts_.memory->request_bytes_max)) {
-    return refuse(ApiError(ErrorId::kRequestTooLarge));  // KV-083
-  }
+  if (data.size() > bytes_max) return refuse(ApiError(ErrorId::kRequestTooLarge));  // KV-083
   parts_.proposals->Add(id, kind, data.size(), who, std::move(done));
   if (proposer == Proposer::kLeaderOnly) {
     parts_.raft->ProposeAsLeader(id, std::move(data));

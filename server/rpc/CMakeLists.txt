@@ -21,6 +21,7 @@ etcdd_library(NAME etcdd_rpc
     auth_service.cc
     cluster_service.cc
     dispatch.cc
+    duplicate_keys.cc
     election_service.cc
     authorizer.cc
     authorized_stream.cc
@@ -42,6 +43,7 @@ etcdd_library(NAME etcdd_rpc
     usage_service.cc
     validation.cc
     watch_service.cc
+    wide_txn_queue.cc
     call_load.cc
     top_service.cc
     overview_service.cc
@@ -52,6 +54,7 @@ etcdd_library(NAME etcdd_rpc
     client_versions.h
     contend.h
     dispatch.h
+    duplicate_keys.h
     authorizer.h
     authorized_stream.h
     keepalive_stream.h
@@ -66,6 +69,7 @@ etcdd_library(NAME etcdd_rpc
     services.h
     snapshot_stream.h
     validation.h
+    wide_txn_queue.h
   DEPENDS
     absl::btree absl::status absl::strings etcdd_member etcdd_rpc_call etcdd_rpc_methods etcdd_watch
     etcdd_request_keys

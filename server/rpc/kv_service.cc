@@ -3,12 +3,14 @@
 #include <utility>
 
 #include "proto/rpc.pb.h"
+#include "server/apply/wide_txn.h"
 #include "server/base/api_error.h"
 #include "server/member/requests/maintenance.h"
 #include "server/member/requests/writes.h"
 #include "server/rpc/range_stream.h"
 #include "server/rpc/services.h"
 #include "server/rpc/validation.h"
+#include "server/rpc/wide_txn_queue.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -69,18 +71,19 @@ void DeleteRange(RequestTo<KvParts> request) {
       [&](server::Done done) { return parts->writes->DeleteRange(body, std::move(done), who); });
 }
 
-void Txn(RequestTo<KvParts> request) {
-  auto txn = std::make_shared<etcdserverpb::TxnRequest>();
-  if (!request.Parse(txn.get())) return;
-  absl::Status status = CheckTxn(*txn, request.options().txn_ops_max);
-  if (!status.ok()) return request.Finish(std::move(status));
+// `wide_body`: what is proposed for a wide Txn, or empty.
+void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::TxnRequest> txn,
+              std::string_view wide_body = {}) {
   if (!IsReadOnlyTxn(*txn)) {
     const KvParts* const parts = request.Admit(Effect::kWrite);
     if (parts == nullptr) return;
     const std::string_view body = request.body();
     const auth::AuthInfo& who = request.who();
     return std::move(request).AnswerWrite(
-        [&](server::Done done) { return parts->writes->Txn(*txn, body, std::move(done), who); },
+        [&](server::Done done) {
+          return wide_body.empty() ? parts->writes->Txn(*txn, body, std::move(done), who)
+                                   : parts->writes->WideTxn(txn, wide_body, std::move(done), who);
+        },
         /*long_answer=*/true);
   }
   const bool serializable = IsSerializableTxn(*txn);
@@ -93,6 +96,19 @@ void Txn(RequestTo<KvParts> request) {
                 absl::Status answer, base::Reply reply) {
         request.Finish(std::move(answer), std::move(reply));
       });
+}
+
+void Txn(RequestTo<KvParts> request, WideTxnQueue* wide) {
+  if (apply::IsWideTxn(request.body())) {
+    return wide->Add(request, [request](auto txn, std::string_view body) {
+      ServeTxn(request, std::move(txn), body);
+    });
+  }
+  auto txn = std::make_shared<etcdserverpb::TxnRequest>();
+  if (!request.Parse(txn.get())) return;
+  absl::Status status = CheckTxn(*txn, request.options().txn_ops_max);
+  if (!status.ok()) return request.Finish(std::move(status));
+  ServeTxn(std::move(request), std::move(txn));
 }
 
 void Compact(RequestTo<KvParts> request, const etcdserverpb::CompactionRequest& /*valid*/) {
@@ -110,7 +126,9 @@ void RegisterKv(const KvParts& parts, ServiceDispatcher* dispatcher) {
   dispatcher->Serve("/etcdserverpb.KV/Range", parts, Range);
   dispatcher->Serve("/etcdserverpb.KV/Put", parts, Put);
   dispatcher->Serve("/etcdserverpb.KV/DeleteRange", parts, DeleteRange);
-  dispatcher->Serve("/etcdserverpb.KV/Txn", parts, Txn);
+  const auto wide = std::make_shared<WideTxnQueue>(&parts.member->strand(), parts.writes->reader());
+  dispatcher->Serve("/etcdserverpb.KV/Txn", parts,
+                    [wide](RequestTo<KvParts> request) { Txn(std::move(request), wide.get()); });
   dispatcher->Serve("/etcdserverpb.KV/Compact", parts, Compact);
   dispatcher->ServeStream("/etcdserverpb.KV/RangeStream", [parts](auto stream) {
     ServeRangeStream(parts.member, parts.reads, std::move(stream));

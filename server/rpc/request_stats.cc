@@ -6,10 +6,12 @@
 #include "absl/strings/str_cat.h"
 #include "proto/parse.h"
 #include "proto/rpc.pb.h"
+#include "server/apply/wide_txn.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/base/log/log_sampler.h"
 #include "server/rpc/methods.h"
+#include "server/rpc/request_keys.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -77,7 +79,8 @@ std::string LoggableRequest(std::string_view method, std::string_view request) {
   if (keys == Keys::kTxn) {
     // The library's own limit: to print a deeper one takes too much of the stack.
     etcdserverpb::TxnRequest txn;
-    if (!txn.ParseFromArray(request.data(), static_cast<int>(request.size()))) {
+    if (apply::IsWideTxn(request) ||
+        !txn.ParseFromArray(request.data(), static_cast<int>(request.size()))) {
       return absl::StrCat("(", request.size(), " bytes)");
     }
     DropValues(&txn);
@@ -97,9 +100,12 @@ RequestCounts CountRequest(std::string_view method, std::string_view request,
     return {0, NumberIn(reply, etcdserverpb::DeleteRangeResponse::kDeletedFieldNumber)};
   }
   if (keys != Keys::kTxn) return {};
-  const auto txn = Parsed<etcdserverpb::TxnRequest>(request);
   const bool succeeded = NumberIn(reply, etcdserverpb::TxnResponse::kSucceededFieldNumber) != 0;
-  return {succeeded ? txn.success_size() : txn.failure_size(), 0};
+  const uint32_t branch = succeeded ? etcdserverpb::TxnRequest::kSuccessFieldNumber
+                                    : etcdserverpb::TxnRequest::kFailureFieldNumber;
+  int64_t ops = 0;
+  for (WireField field; TakeField(&request, &field);) ops += field.number == branch ? 1 : 0;
+  return {ops, 0};
 }
 
 void RequestStats::Log(const Call& call, absl::Duration took, const base::Reply& reply) {

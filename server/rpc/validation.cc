@@ -1,14 +1,16 @@
 #include "server/rpc/validation.h"
 
 #include <algorithm>
+#include <array>
 #include <string_view>
-#include <vector>
 
-#include "absl/container/btree_set.h"
+#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/txn_ops.h"
 #include "server/base/api_error.h"
 #include "server/base/status_macros.h"
+#include "server/rpc/duplicate_keys.h"
+#include "server/rpc/request_keys.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -16,74 +18,9 @@ namespace {
 using base::ApiError;
 using base::ErrorId;
 using etcdserverpb::RequestOp;
-using Ops = google::protobuf::RepeatedPtrField<RequestOp>;
 
 constexpr int kSortOrderMax = 2;   // DESCEND
 constexpr int kSortTargetMax = 4;  // VALUE
-
-// A half-open range of keys as the duplicate check sees it. A range_end of one zero byte is taken
-// literally and so covers nothing (KV-049): such a delete never conflicts.
-struct Interval {
-  std::string_view begin;
-  std::string_view end;  // empty: exactly `begin`
-  bool Covers(std::string_view key) const {
-    if (end.empty()) return key == begin;
-    return begin <= key && key < end;
-  }
-};
-
-// What one list of operations writes, nested Txns included.
-struct Writes {
-  absl::btree_set<std::string_view> puts;
-  std::vector<Interval> deletes;
-  bool Deletes(std::string_view key) const {
-    return std::any_of(deletes.begin(), deletes.end(),
-                       [&](const Interval& interval) { return interval.Covers(key); });
-  }
-};
-
-absl::Status CollectWrites(const Ops& ops, Writes* writes);
-
-// Joins what a nested Txn writes. Its two branches exclude each other, so they may put the same
-// key; against everything before it each branch counts alone. Deletes join after the puts were
-// checked: a delete does not look back at puts of an earlier sibling (KV-049).
-absl::Status JoinNested(const etcdserverpb::TxnRequest& txn, Writes* writes) {
-  Writes then_writes;
-  Writes else_writes;
-  ETCDD_RETURN_IF_ERROR(CollectWrites(txn.success(), &then_writes));
-  ETCDD_RETURN_IF_ERROR(CollectWrites(txn.failure(), &else_writes));
-  for (const Writes* branch : {&then_writes, &else_writes}) {
-    for (std::string_view key : branch->puts) {
-      if (writes->puts.contains(key) || writes->Deletes(key)) {
-        return ApiError(ErrorId::kDuplicateKey);
-      }
-    }
-  }
-  for (Writes* branch : {&then_writes, &else_writes}) {
-    writes->puts.insert(branch->puts.begin(), branch->puts.end());
-    writes->deletes.insert(writes->deletes.end(), branch->deletes.begin(), branch->deletes.end());
-  }
-  return absl::OkStatus();
-}
-
-absl::Status CollectWrites(const Ops& ops, Writes* writes) {
-  for (const RequestOp& op : ops) {
-    if (!op.has_request_delete_range()) continue;
-    const auto& request = op.request_delete_range();
-    writes->deletes.push_back({request.key(), request.range_end()});
-  }
-  for (const RequestOp& op : ops) {
-    if (op.has_request_txn()) ETCDD_RETURN_IF_ERROR(JoinNested(op.request_txn(), writes));
-  }
-  for (const RequestOp& op : ops) {
-    if (!op.has_request_put()) continue;
-    const std::string_view key = op.request_put().key();
-    if (writes->Deletes(key) || !writes->puts.insert(key).second) {
-      return ApiError(ErrorId::kDuplicateKey);
-    }
-  }
-  return absl::OkStatus();
-}
 
 absl::Status CheckOps(const etcdserverpb::TxnRequest& txn, int ops_max);
 
@@ -121,6 +58,41 @@ absl::Status CheckOps(const etcdserverpb::TxnRequest& txn, int ops_max) {
   for (const auto* ops : {&txn.success(), &txn.failure()}) {
     for (const RequestOp& op : *ops) {
       ETCDD_RETURN_IF_ERROR(CheckOp(op, ops_max - largest));
+    }
+  }
+  return absl::OkStatus();
+}
+
+// As CheckOps, but it builds one operation at a time. DataLoss: the bytes do not parse.
+absl::Status CheckOpsOfBytes(std::string_view txn, int ops_max, int depth_max) {
+  constexpr uint32_t kCompares = etcdserverpb::TxnRequest::kCompareFieldNumber;
+  constexpr uint32_t kFailures = etcdserverpb::TxnRequest::kFailureFieldNumber;
+  std::array<int, kFailures + 1> sizes{};
+  std::string_view rest = txn;
+  for (WireField field; TakeField(&rest, &field);) {
+    if (field.has_bytes && field.number <= kFailures) ++sizes[field.number];
+  }
+  if (!rest.empty() || depth_max == 0) return absl::DataLossError("");
+  const int largest = std::ranges::max(sizes);
+  if (largest > ops_max) return ApiError(ErrorId::kTooManyOps);
+  const auto check = [&](uint32_t list, std::string_view part) -> absl::Status {
+    if (list == kCompares) {
+      etcdserverpb::Compare compare;
+      if (!proto::Parse(part, &compare)) return absl::DataLossError("");
+      return compare.key().empty() ? ApiError(ErrorId::kEmptyKey) : absl::OkStatus();
+    }
+    std::string_view after = part;
+    if (WireField only; TakeField(&after, &only) && after.empty() && only.has_bytes &&
+                        only.number == RequestOp::kRequestTxnFieldNumber) {
+      return CheckOpsOfBytes(only.bytes, ops_max - largest, depth_max - 1);
+    }
+    RequestOp op;
+    return proto::Parse(part, &op) ? CheckOp(op, ops_max - largest) : absl::DataLossError("");
+  };
+  for (uint32_t list = kCompares; list <= kFailures; ++list) {
+    rest = txn;
+    for (WireField field; sizes[list] > 0 && TakeField(&rest, &field);) {
+      if (field.has_bytes && field.number == list) ETCDD_RETURN_IF_ERROR(check(list, field.bytes));
     }
   }
   return absl::OkStatus();
@@ -165,11 +137,12 @@ absl::Status CheckDeleteRange(const apply::DeleteRangeView& request) {
 
 absl::Status CheckTxn(const etcdserverpb::TxnRequest& txn, int ops_max) {
   ETCDD_RETURN_IF_ERROR(CheckOps(txn, ops_max));
-  for (const auto* ops : {&txn.success(), &txn.failure()}) {
-    Writes writes;
-    ETCDD_RETURN_IF_ERROR(CollectWrites(*ops, &writes));
-  }
-  return absl::OkStatus();
+  return HasDuplicateKey(txn) ? ApiError(ErrorId::kDuplicateKey) : absl::OkStatus();
+}
+
+absl::Status CheckTxnBytes(std::string_view body, int ops_max) {
+  const absl::Status status = CheckOpsOfBytes(body, ops_max, proto::kDepthMax / 2);
+  return absl::IsDataLoss(status) ? absl::OkStatus() : status;
 }
 
 bool IsReadOnlyTxn(const etcdserverpb::TxnRequest& txn) {

@@ -5,6 +5,8 @@
 //
 // Free functions, thread-safe.
 
+#include <string_view>
+
 #include "absl/status/status.h"
 #include "server/apply/wire.h"
 
@@ -20,6 +22,9 @@ absl::Status CheckRangeStream(const apply::RangeView& range);
 absl::Status CheckDeleteRange(const apply::DeleteRangeView& request);
 // Operation counts, then compares, then the success and failure operations, then duplicate keys.
 absl::Status CheckTxn(const etcdserverpb::TxnRequest& txn, int ops_max);
+// Finds the same errors, but for duplicate keys, before the message is built. That takes many times
+// the memory of its bytes. OK also if they do not parse.
+absl::Status CheckTxnBytes(std::string_view body, int ops_max);
 
 // KV-054: every operation of both branches is a plain range.
 bool IsReadOnlyTxn(const etcdserverpb::TxnRequest& txn);

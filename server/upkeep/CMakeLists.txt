@@ -5,12 +5,14 @@ etcdd_library(
     compaction_runner.cc
     corruption_checker.cc
     defragmenter.cc
+    history_plan.cc
     index_runner.cc
   HEADERS
     auto_compactor.h
     compaction_runner.h
     corruption_checker.h
     defragmenter.h
+    history_plan.h
     index_runner.h
     paced_step.h
   DEPENDS

@@ -2,11 +2,22 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 
 namespace etcdd::server {
 namespace {
+
+// The quotas are checked so often in one minimum retention, within these bounds.
+constexpr int kQuotaChecksPerRetention = 60;
+constexpr absl::Duration kQuotaCheckIntervalMin = absl::Milliseconds(100);
+constexpr absl::Duration kQuotaCheckIntervalMax = absl::Minutes(1);
+constexpr absl::Duration kEarlyCompactionShownFor = absl::Hours(1);
+
+std::string WholeSeconds(absl::Duration time) {
+  return base::LogDuration(absl::Trunc(time, absl::Seconds(1)));
+}
 
 base::LogField RetentionField(const AutoCompactionOptions& options) {
   return options.mode == CompactionMode::kPeriodic
@@ -27,6 +38,7 @@ absl::Duration AutoCompactor::SampleInterval() const {
 }
 
 void AutoCompactor::Start() {
+  if (options_.retention_min > absl::ZeroDuration()) CheckQuotas();
   if (!options_.enabled()) return;
   const absl::Duration now = parts_.clock->Monotonic();
   if (options_.mode == CompactionMode::kPeriodic) {
@@ -39,6 +51,7 @@ void AutoCompactor::Start() {
 void AutoCompactor::Stop() {
   stopped_ = true;
   parts_.strand->Cancel(timer_);
+  parts_.strand->Cancel(quota_timer_);
 }
 
 void AutoCompactor::Wait() {
@@ -98,6 +111,53 @@ void AutoCompactor::OnCompacted(int64_t revision, absl::Duration began,
   ETCDD_LOG(kInfo,
             periodic ? "completed auto periodic compaction" : "completed auto revision compaction",
             {{"revision", revision}, RetentionField(options_), {"took", took}});
+}
+
+void AutoCompactor::CheckQuotas() {
+  const absl::Duration interval = std::clamp(options_.retention_min / kQuotaChecksPerRetention,
+                                             kQuotaCheckIntervalMin, kQuotaCheckIntervalMax);
+  quota_timer_ = parts_.strand->PostAfter(interval, lifetime_.Guard([this] {
+    if (!stopped_) CheckQuotas();
+  }));
+  const absl::Duration now = parts_.clock->Monotonic();
+  const int64_t compacted = history_.usage().compact_revision;
+  history_.Add(now, parts_.usage());
+  const HistoryUsage& usage = history_.usage();
+  if (running_ || usage.is_compacting || usage.compact_revision != compacted) compacting_at_ = now;
+  // With sizes from before the end of the last compaction, it would discard too much.
+  if (now - compacting_at_ <= options_.sizes_age_max || !parts_.is_leader()) return;
+  if (const auto early = DecideEarlyCompaction(history_, parts_.member_sizes())) {
+    CompactEarly(*early);
+  }
+}
+
+void AutoCompactor::CompactEarly(const EarlyCompaction& early) {
+  running_ = true;
+  ETCDD_LOG(kInfo, "compacting early, because history fills the quota of a member",
+            {{"revision", early.revision},
+             {"member-id", base::LogId(early.member.member_id)},
+             {"db-size-bytes", early.member.size_bytes},
+             {"quota-size-bytes", early.member.quota_bytes},
+             {"retained-history", WholeSeconds(early.kept)},
+             {"auto-compaction-min-retention", base::LogDuration(options_.retention_min)}});
+  parts_.compact(early.revision, lifetime_.Guard([this, early](const absl::Status& status) {
+    running_ = false;
+    if (status.ok()) {
+      last_early_ = early;
+      last_early_at_ = parts_.clock->Monotonic();
+    } else if (!stopped_ && !base::IsApiError(status, base::ErrorId::kCompacted)) {
+      ETCDD_LOG(kWarn, "failed to compact early; the next check tries again",
+                {{"revision", early.revision}, base::LogField(status)});
+    }
+  }));
+}
+
+std::optional<std::string> AutoCompactor::Note() const {
+  if (parts_.clock->Monotonic() - last_early_at_ > kEarlyCompactionShownFor) return std::nullopt;
+  return absl::StrCat("It has compacted early, because history filled the quota of ",
+                      base::ShortSize(last_early_.member.quota_bytes), ", and kept the last ",
+                      WholeSeconds(last_early_.kept),
+                      ". To keep more history, raise --quota-backend-bytes on all members.");
 }
 
 }  // namespace etcdd::server

@@ -1,7 +1,8 @@
 #pragma once
 
 // Automatic compaction (KV-076, KV-077): while this member leads, history older than a period, or
-// beyond a number of revisions, is given up without anybody asking.
+// beyond a number of revisions, is given up without anybody asking. With a minimum retention it
+// also compacts when a member nears its quota (history_plan.h).
 //
 //   AutoCompactor compactor(parts, {CompactionMode::kPeriodic, absl::Hours(1), 0});
 //   compactor.Start();
@@ -13,6 +14,9 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -21,6 +25,7 @@
 #include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/config/config.h"
+#include "server/upkeep/history_plan.h"
 
 namespace etcdd::server {
 
@@ -34,6 +39,10 @@ struct AutoCompactionOptions {
   CompactionMode mode = CompactionMode::kPeriodic;
   absl::Duration period;  // periodic mode: how much history stays; 0: off
   int64_t revisions = 0;  // revision mode: how many stay; 0: off
+  // What an early compaction keeps; 0: there is none.
+  absl::Duration retention_min = absl::ZeroDuration();
+  // Parts::member_sizes may be so old.
+  absl::Duration sizes_age_max = absl::ZeroDuration();
 
   bool enabled() const {
     return mode == CompactionMode::kPeriodic ? period > absl::ZeroDuration() : revisions > 0;
@@ -49,6 +58,9 @@ class AutoCompactor {
     std::function<bool()> is_leader;
     // Compacts the cluster's store; `done` gets the status of the request.
     std::function<void(int64_t revision, absl::AnyInvocable<void(absl::Status)> done)> compact;
+    // Only early compactions need these two.
+    std::function<HistoryUsage()> usage;
+    std::function<std::vector<MemberSize>()> member_sizes;
   };
   // Parts outlive the compactor.
   AutoCompactor(Parts parts, AutoCompactionOptions options)
@@ -57,6 +69,9 @@ class AutoCompactor {
   // Does nothing when the options say off. Called once.
   void Start();
   void Stop();
+
+  // A sentence for the health report, if this member has compacted early in the last hour.
+  std::optional<std::string> Note() const;
 
  private:
   struct Sample {
@@ -72,6 +87,8 @@ class AutoCompactor {
   int64_t DueRevision(absl::Duration now);
   void Compact(int64_t revision);
   void OnCompacted(int64_t revision, absl::Duration began, const absl::Status& status);
+  void CheckQuotas();
+  void CompactEarly(const EarlyCompaction& early);
 
   const Parts parts_;
   const AutoCompactionOptions options_;
@@ -80,6 +97,11 @@ class AutoCompactor {
   std::deque<Sample> samples_;          // periodic mode: the last period, oldest first
   absl::Duration next_;                 // periodic mode: not before
   int64_t last_revision_ = 0;           // compacted to last
+  base::TimerId quota_timer_ = 0;
+  HistorySamples history_{options_.retention_min};
+  absl::Duration compacting_at_ = -absl::InfiniteDuration();  // when that was last seen
+  EarlyCompaction last_early_;
+  absl::Duration last_early_at_ = -absl::InfiniteDuration();
   bool running_ = false;
   bool stopped_ = false;
   base::Lifetime lifetime_;

@@ -3,12 +3,26 @@
 #include <algorithm>
 
 #include "mvcc/backend/backend.h"
+#include "server/base/disk/disk_budget.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/metrics/server_metrics.h"
 #include "server/upkeep/paced_step.h"
 
 namespace etcdd::server {
+namespace {
+
+constexpr absl::Duration kDiskSpaceAwaited = absl::Milliseconds(100);
+
+// On a disk without space for a flush, further deletions would overfill the memtables.
+bool AwaitsFlush(const CompactionRunner::Parts& parts) {
+  if (parts.database_free_bytes == nullptr) return false;
+  const mvcc::MemtableUsage memtables = parts.backend->Memtables();
+  return memtables.active_bytes > memtables.active_bytes_max &&
+         base::DivideDisk(parts.database_free_bytes()).put_bytes == 0;
+}
+
+}  // namespace
 
 void CompactionRunner::Kick() {
   if (stopped_) return;
@@ -79,11 +93,14 @@ void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr
                               absl::Duration took) {
   const bool is_last = more.ok() && !*more;
   // The loop would block on full memtables, or behind the worker's write of a held batch.
-  if (more.ok() && (!parts_.backend->HasRoom() || (*more && parts_.store->holds_writes()))) {
+  const bool awaits_flush = AwaitsFlush(parts_);
+  if (more.ok() &&
+      (awaits_flush || !parts_.backend->HasRoom() || (*more && parts_.store->holds_writes()))) {
     auto again = [this, batch = std::move(batch), is_last, took]() mutable {
       if (!stopped_) OnStep(std::move(batch), /*more=*/!is_last, took);
     };
-    parts_.strand->PostAfter(mvcc::kRoomAwaited, lifetime_.Guard(std::move(again)));
+    parts_.strand->PostAfter(awaits_flush ? kDiskSpaceAwaited : mvcc::kRoomAwaited,
+                             lifetime_.Guard(std::move(again)));
     return;
   }
   if (is_last && !parts_.store->settled()) {

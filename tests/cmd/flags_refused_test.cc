@@ -142,6 +142,7 @@ const std::vector<Refusal>& Refusals() {
        "(unexpected empty host (http://:2379))"},
       {{"--auto-compaction-mode=x"}, {}, 1, "unknown auto-compaction-mode \"x\""},
       {{"--auto-compaction-mode="}, {}, 1, "undefined auto-compaction-mode"},
+      {{"--auto-compaction-min-retention=-5m"}, {}, 1, "min-retention must not be negative"},
       {{"--auto-compaction-retention=x"}, {}, 1,
        "error parsing CompactionRetention: time: invalid duration \"x\""},
       {{"--auto-compaction-mode=revision", "--auto-compaction-retention=-5"}, {}, 1,

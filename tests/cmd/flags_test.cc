@@ -153,6 +153,8 @@ const std::vector<Meaning>& Meanings() {
        FIELD(auto_compaction_revisions), "1000"},
       {{"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"}, {},
        FIELD(auto_compaction_revisions), "3600000000000"},
+      {{}, {}, FIELD(auto_compaction_retention_min), "0s"},
+      {{"--auto-compaction-min-retention=5m"}, {}, FIELD(auto_compaction_retention_min), "5m0s"},
       {{"--auto-compaction-retention="}, {}, FIELD(auto_compaction_period), "0s"},
 
       // Names that flags had up to 3.6.

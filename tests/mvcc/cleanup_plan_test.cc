@@ -113,9 +113,9 @@ TEST(CleanupPlanTest, ATableStaysAsItIsOnlyIfItsGrowthWouldFillTheQuota) {
   CleanupState state = Even(3, kMiB / 8, kMiB);
   state.tables[1].growth_bytes = kMiB;
   state.defragment_up_to = 3;
-  KeepGrowingTables(2 * kMiB, /*newer_bytes=*/0, &state.tables);
+  KeepGrowingTables(GrownBytesMax(2 * kMiB), /*newer_bytes=*/0, &state.tables);
   EXPECT_EQ(StepOf(state).written_bytes, kMiB + 3 * kMiB / 8);
-  KeepGrowingTables(3 * kMiB / 2, /*newer_bytes=*/0, &state.tables);
+  KeepGrowingTables(GrownBytesMax(3 * kMiB / 2), /*newer_bytes=*/0, &state.tables);
   EXPECT_EQ(StepOf(state).last, "1000");
   state.tables[0].garbage_bytes = 0;
   EXPECT_GT(StepOf(state).first, "1001");
@@ -128,16 +128,16 @@ TEST(CleanupPlanTest, ASmallGrowthDoesNotFillTheQuotaEither) {
   CleanupState state = Even(1, 99 * kMiB, kMiB);
   state.tables[0].growth_bytes = kMiB;
   state.defragment_up_to = 1;
-  KeepGrowingTables(100 * kMiB, /*newer_bytes=*/0, &state.tables);
+  KeepGrowingTables(GrownBytesMax(100 * kMiB), /*newer_bytes=*/0, &state.tables);
   EXPECT_FALSE(PlanCleanup(state).step.has_value());
 }
 
 TEST(CleanupPlanTest, WritesThatAreNotFlushedLeaveLessSpaceForGrowth) {
   CleanupState state = Even(1, kMiB, kMiB);
   state.tables[0].growth_bytes = 4 * kMiB;
-  KeepGrowingTables(8 * kMiB, /*newer_bytes=*/kMiB, &state.tables);
+  KeepGrowingTables(GrownBytesMax(8 * kMiB), /*newer_bytes=*/kMiB, &state.tables);
   EXPECT_FALSE(state.tables[0].is_kept);
-  KeepGrowingTables(8 * kMiB, /*newer_bytes=*/3 * kMiB, &state.tables);
+  KeepGrowingTables(GrownBytesMax(8 * kMiB), /*newer_bytes=*/3 * kMiB, &state.tables);
   EXPECT_TRUE(state.tables[0].is_kept);
 }
 

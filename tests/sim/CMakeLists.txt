@@ -113,6 +113,7 @@ etcdd_test(NAME sim_scenarios_test
   SOURCES
     audit_scenarios_test.cc
     catch_up_scenarios_test.cc
+    compaction_scenarios_test.cc
     diagnosis_scenarios_test.cc
     disk_scenarios_test.cc
     far_scenarios_test.cc
@@ -134,7 +135,7 @@ etcdd_test(NAME sim_scenarios_test
     space_scenarios_test.cc
     standby_scenarios_test.cc
     share_scenarios_test.cc
-  DEPENDS etcdd_audit etcdd_sim_cluster)
+  DEPENDS etcdd_audit etcdd_daemon_upkeep etcdd_sim_cluster)
 add_subdirectory(auto)
 add_subdirectory(backup)
 add_subdirectory(operator)

@@ -70,6 +70,32 @@ class RequestScenario : public Scenario {
   }
 };
 
+// Such a Txn waits for a worker several times, before and after its entry is committed.
+TEST_F(RequestScenario, WideTxnsAmongClientsAndCrashes) {
+  Start(3);
+  StartClients();
+  for (int round = 0; round < 12; ++round) {
+    Operation wide = Client::Put("wide", std::to_string(round));
+    for (int list = 0; list < 50; ++list) {
+      etcdserverpb::TxnRequest& nested = *wide.request.add_success()->mutable_request_txn();
+      for (int op = 0; op < 50; ++op)
+        nested.add_success()->mutable_request_range()->set_key("wide");
+    }
+    if (round < 2) {
+      Do(round == 0 ? Leader() : Follower(), std::move(wide));
+      continue;
+    }
+    SimMember* const crashed = round % 2 == 0 ? Leader() : Follower();
+    const Operation& sent = Begin(Leader(), std::move(wide));
+    RunFor(absl::Milliseconds(2 * round));
+    Crash(crashed);
+    Await(sent);
+    Restart(crashed);
+    RunFor(absl::Seconds(2));
+  }
+  Finish();
+}
+
 TEST_F(RequestScenario, AnonymousReadOnAFollowerThatMissedAuthEnable) {
   Start(3);
   AddUsers();

@@ -71,10 +71,20 @@ check_lines() {
 }
 
 verify_folder() {
-  if etcddutl init --help 2>/dev/null | grep -q '^ *verify '; then
-    etcddutl init verify --dir "$folder"
-  else
+  # After a rollback to 1.3.0, the member ignores this setting of init, but etcddutl refuses it.
+  ignored=ETCD_AUTO_COMPACTION_MIN_RETENTION
+  if ! etcddutl init --help 2>/dev/null | grep -q '^ *verify '; then
     echo "Note: the TLS files are not checked, because that needs an etcddutl newer than 1.2.0."
+  elif etcddutl init verify --dir "$folder" 2>&1 | grep -q "unrecognized.*: $ignored\."; then
+    (
+      shortened=$(mktemp -d /var/tmp/etcdd-XXXXXX) || exit
+      trap 'rm -rf "$shortened"' EXIT
+      cp -a -- "$folder/." "$shortened/member" &&
+        sed -i "/^$ignored=/d" "$shortened/member/etcdd.env" &&
+        etcddutl init verify --dir "$shortened/member"
+    )
+  else
+    etcddutl init verify --dir "$folder"
   fi
 }
 

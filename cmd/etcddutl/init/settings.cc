@@ -224,6 +224,7 @@ absl::StatusOr<std::vector<MemberSettings>> NewClusterSettings(const std::vector
     if (!variables.contains("ETCD_AUTO_COMPACTION_MODE")) {
       variables.emplace("ETCD_AUTO_COMPACTION_RETENTION", "1h");
     }
+    variables.emplace("ETCD_AUTO_COMPACTION_MIN_RETENTION", "5m");
     ETCDD_ASSIGN_OR_RETURN(cluster.emplace_back(), SettingsOf(std::move(variables)));
     ETCDD_RETURN_IF_ERROR(CheckPorts(options, cluster.back().config));
   }

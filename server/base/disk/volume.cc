@@ -1,6 +1,7 @@
 #include "server/base/disk/volume.h"
 
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <linux/magic.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -9,24 +10,48 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <string_view>
 
+#include "absl/strings/match.h"
 #include "server/base/disk/descriptor.h"
 #include "server/base/disk/disk_budget.h"
 #include "server/base/disk/files.h"
 #include "server/base/disk/permissions.h"
+#include "server/base/file_system.h"
 #include "server/base/seccomp.h"
+#include "server/base/text/kernel_files.h"
 
 namespace etcdd::base {
 namespace {
 
 // ext4 counts up to so many bytes as free that not even root can use.
 constexpr uint64_t kExt4OwnBytesMax = 16 << 20;
+constexpr std::string_view kCapabilitiesField = "CapEff:\t";
+
+// ext4 keeps its reserved blocks for the machine's root, unless a mount names another user. Then
+// it takes CAP_SYS_RESOURCE. The root of a user namespace is neither, and has no such capability.
+bool RootHasReservedBlocks() {
+  static const bool has = [] {
+    const auto fs = NewPosixFileSystem();
+    // The file is missing on a kernel without user namespaces.
+    const std::string users = ReadKernelFile(*fs, "/proc/self/uid_map");
+    if (!users.empty() && !absl::StrContains(users, " 0 4294967295")) return false;
+    if (!absl::StrContains(ReadKernelFile(*fs, "/proc/self/mounts"), ",resuid=")) return true;
+    const std::string status = ReadKernelFile(*fs, "/proc/self/status");
+    const size_t at = status.find(kCapabilitiesField);
+    return at != std::string::npos &&
+           (HexAt(status, at + kCapabilitiesField.size()) >> CAP_SYS_RESOURCE & 1) != 0;
+  }();
+  return has;
+}
 
 uint64_t WritableBytes(const struct statfs& disk) {
   if (disk.f_blocks == 0) return UINT64_MAX;
   const auto block_bytes = static_cast<uint64_t>(disk.f_frsize);
   const uint64_t for_users = disk.f_bavail * block_bytes;
-  if (disk.f_type != EXT4_SUPER_MAGIC || geteuid() != 0) return for_users;
+  if (disk.f_type != EXT4_SUPER_MAGIC || geteuid() != 0 || !RootHasReservedBlocks()) {
+    return for_users;
+  }
   // Root goes on in ext4's reserved blocks, but such a disk still counts as almost full.
   const uint64_t for_root = std::min<uint64_t>(disk.f_bfree * block_bytes, kDiskHeadroomBytes);
   return std::max(for_users, for_root - std::min(for_root, kExt4OwnBytesMax));

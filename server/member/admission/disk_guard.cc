@@ -8,6 +8,7 @@
 #include "server/apply/quota.h"
 #include "server/apply/request_reader.h"
 #include "server/base/api_error.h"
+#include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/retry_elsewhere.h"
 #include "server/consensus/raft_loop.h"
@@ -48,7 +49,11 @@ DiskGuard::DiskGuard(Parts parts, const Options& options)
 void DiskGuard::OnTick() {
   NoteSlowdown();
   MeasureSpace();
-  if (throttle_has_overdraft_) status_.overdraft_bytes = parts_.raft->throttle().allowed_bytes();
+  if (throttle_has_overdraft_) {
+    // An overdraft is granted once, and only shrinks.
+    ETCDD_CHECK(parts_.raft->throttle().allowed_bytes() <= status_.overdraft_bytes);
+    status_.overdraft_bytes = parts_.raft->throttle().allowed_bytes();
+  }
   MoveTo(NextDiskStatus(status_, Facts()));
   if (is_full()) RefuseWaitingPuts();
 
@@ -66,6 +71,7 @@ bool DiskGuard::NeedsAlarm() const {
 }
 
 void DiskGuard::Refuse(absl::AnyInvocable<void(absl::Status)> done) {
+  ETCDD_CHECK(is_full());
   auto answer = [this, done = std::move(done)]() mutable {
     const bool has_alarm = parts_.state->alarms().Active(apply::kAlarmNoSpace);
     done(has_alarm ? base::ApiError(base::ErrorId::kNoSpace) : base::RetryElsewhere());

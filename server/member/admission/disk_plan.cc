@@ -150,7 +150,11 @@ uint64_t AllowedPutBytes(const DiskStatus& status, const DiskFacts& facts) {
       has_space ? log.snapshot_index < log.applied_index : log.applied_index < log.committed_index;
   // A leader waits until its log is committed. A follower's entries may need the next one for that.
   const bool awaits_commit = facts.is_leader && log.applied_index < log.last_index;
-  return will_grow || awaits_commit ? allowed : std::max(allowed, log.next_put_bytes);
+  const uint64_t granted =
+      will_grow || awaits_commit ? allowed : std::max(allowed, log.next_put_bytes);
+  // Only a full member gets more than its space can take.
+  ETCDD_CHECK(granted <= (has_space ? FreePutBytes : PreallocatedPutBytes)(facts.space));
+  return granted;
 }
 
 SnapshotNeed DecideSnapshot(DiskState state, const DiskFacts& facts) {

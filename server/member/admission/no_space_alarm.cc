@@ -25,7 +25,23 @@ std::string NoSpaceRequest(etcdserverpb::AlarmRequest::AlarmAction action, uint6
   return request.SerializeAsString();
 }
 
+int64_t LargestRequest(int64_t limit, uint64_t request_bytes_max) {
+  const auto bytes =
+      static_cast<int64_t>(std::min<uint64_t>(request_bytes_max, kMarginRequestBytesMax));
+  return limit > 0 ? std::min(bytes, limit / kLargestMarginPart) : bytes;
+}
+
+int64_t Margin(int64_t limit, uint64_t request_bytes_max) {
+  return std::max(LargestRequest(limit, request_bytes_max), limit / kSmallestMarginPart);
+}
+
 }  // namespace
+
+uint64_t BytesToEndAlarm(int64_t quota_bytes, uint64_t request_bytes_max) {
+  const int64_t limit = quota_bytes == 0 ? apply::kQuotaBytesDefault : quota_bytes;
+  return static_cast<uint64_t>(Margin(limit, request_bytes_max) +
+                               LargestRequest(limit, request_bytes_max) + apply::kPutCostBytes + 1);
+}
 
 // One proposal at a time is enough, however many requests hit the quota.
 void NoSpaceAlarm::Raise(int64_t cost, base::Task then) {
@@ -98,12 +114,7 @@ void NoSpaceAlarm::OnTick() {
 }
 
 bool NoSpaceAlarm::HasRoom() const {
-  const int64_t limit = parts_.quota->limit_bytes();
-  auto margin = static_cast<int64_t>(
-      std::min<uint64_t>(parts_.options->request_bytes_max, kMarginRequestBytesMax));
-  if (limit > 0) {
-    margin = std::clamp(margin, limit / kSmallestMarginPart, limit / kLargestMarginPart);
-  }
+  const int64_t margin = Margin(parts_.quota->limit_bytes(), parts_.options->request_bytes_max);
   const int64_t needed = margin + std::max(refused_cost_, apply::kPutCostBytes);
   return std::cmp_greater(parts_.quota->free_bytes(), needed) &&
          parts_.index->state() < IndexGuard::State::kRefusing && !parts_.disk->NeedsAlarm();

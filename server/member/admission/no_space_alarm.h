@@ -34,6 +34,10 @@ inline constexpr absl::Duration kRoomLastsMin = absl::Seconds(2);
 // proposed it raises the alarm again, for so long. Others do not, nor does a replay of the log.
 inline constexpr absl::Duration kEndRemembered = absl::Minutes(1);
 
+// With so much of its quota free, a member ends its alarm even if it has just refused a large
+// request. The arguments are the values of --quota-backend-bytes and --max-request-bytes.
+uint64_t BytesToEndAlarm(int64_t quota_bytes, uint64_t request_bytes_max);
+
 class NoSpaceAlarm {
  public:
   // Borrowed, outliving this.

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
+#include "server/base/check.h"
 
 namespace etcdd::server {
 namespace {
@@ -19,7 +20,8 @@ constexpr uint64_t kBusyBytes = 16 << 20;
 constexpr int kBusyReplies = 2;
 // A read does not wait for replies that are more than so many times as long.
 constexpr uint64_t kAwaitedLengthRatio = 4;
-// Nor for a reply that has stalled so long: its client may want to read a later one first.
+// Nor for a reply that has stalled so long: its client may want to read a later one first. Each
+// such reply lets one more be built, so a read passes many stalled ones in a few seconds.
 constexpr absl::Duration kStalledReplyTime = absl::Seconds(1);
 // One slow client does not hold up the next backup. One thread reads for all, so more gain nothing.
 constexpr uint64_t kBackupsMin = 2;
@@ -103,12 +105,14 @@ bool ReadAdmission::IsConnectionBusy(const base::MemoryQueue::Waiter& read) cons
   int replies = 0;
   uint64_t bytes = 0;
   for (const auto& [stream, reply] : read.owner->long_replies) {
-    if (reply.unsent_bytes > kAwaitedLengthRatio * read.bytes) continue;
-    if (now - reply.changed_at >= kStalledReplyTime) continue;
-    bytes += reply.unsent_bytes;
-    if (++replies >= kBusyReplies && bytes >= kBusyBytes) return true;
+    if (now - reply.changed_at >= kStalledReplyTime) {
+      --replies;
+    } else if (reply.unsent_bytes <= kAwaitedLengthRatio * read.bytes) {
+      ++replies;
+      bytes += reply.unsent_bytes;
+    }
   }
-  return false;
+  return replies >= kBusyReplies && bytes >= kBusyBytes;
 }
 
 Turn ReadAdmission::Decide(size_t lane, base::MemoryQueue::Waiter& read) {
@@ -145,7 +149,15 @@ void ReadAdmission::LetIn() {
     claimed_ = wanted_ = 0;
     clients_->reads_wait = false;
     for (size_t lane = lanes_.size(); lane-- > 0;) {
-      lanes_[lane].LetIn([&](base::MemoryQueue::Waiter& read) { return Decide(lane, read); });
+      lanes_[lane].LetIn([&](base::MemoryQueue::Waiter& read) {
+        const uint64_t asked = read.bytes;
+        const Turn turn = Decide(lane, read);
+        if (turn != Turn::kGrant) return turn;
+        // A permit is never more than was asked for, or than the pool has for its owner.
+        ETCDD_CHECK(read.bytes <= std::max(asked, kSmallReadBytes));
+        ETCDD_CHECK(read.bytes <= RoomInPool(read.owner.get()));
+        return turn;
+      });
     }
     // What an ended backup has sent stays until its client reads it, so the next one needs room.
     backups_.LetIn([this](const base::MemoryQueue::Waiter& next) {

@@ -31,12 +31,13 @@ struct DeletionBounds {
 };
 
 // Of the branches that take most, since another write may come first and change the path. Looks at
-// keys for two milliseconds; if that is enough, both bounds are the same.
+// keys for two milliseconds; if that is enough, both bounds are the same. On any thread.
 DeletionBounds GlanceAtDeletion(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store);
 // The same with a look at every key. On any thread; takes long.
 Deletion MeasureDeletion(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store);
 
-// A Txn that changes nothing, and answers with the pairs that `txn` would answer with.
+// A Txn that changes nothing, and answers with the pairs that `txn` would answer with. On any
+// thread.
 etcdserverpb::TxnRequest ReadsOf(const etcdserverpb::TxnRequest& txn);
 
 // The values that puts keep (ignore_value), on the path where they are most. The index does not

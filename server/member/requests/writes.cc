@@ -1,6 +1,8 @@
 #include "server/member/requests/writes.h"
 
 #include <algorithm>
+#include <functional>
+#include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -32,14 +34,16 @@ ProposalId Refuse(absl::Status status, Done done) {
 // A change that waits, with copies of what its caller had lent.
 struct Writes::HeldChange {
   HeldChange(const Change& change, Done then)
-      : txn(change.txn),
+      : is_wide(change.wide != nullptr),
+        txn(is_wide ? change.wide : std::make_shared<etcdserverpb::TxnRequest>(change.txn)),
         kind(change.kind),
         body(change.body),
         who(change.who),
         done(std::move(then)) {}
-  Change change() const { return {txn, kind, body, who}; }
+  Change change() const { return {*txn, kind, body, who, is_wide ? txn : nullptr}; }
 
-  const etcdserverpb::TxnRequest txn;
+  const bool is_wide;
+  const std::shared_ptr<const etcdserverpb::TxnRequest> txn;
   const apply::RequestKind kind;
   const std::string body;
   const auth::AuthInfo who;
@@ -76,18 +80,46 @@ ProposalId Writes::DeleteRange(std::string_view body, Done done, const auth::Aut
   return CheckReply({txn, apply::RequestKind::kDeleteRange, body, who}, std::move(done));
 }
 
+ProposalId Writes::WideTxn(std::shared_ptr<const etcdserverpb::TxnRequest> request,
+                           std::string_view body, Done done, const auth::AuthInfo& who) {
+  return CheckReply({*request, apply::RequestKind::kTxn, body, who, request}, std::move(done));
+}
+
+template <typename Measure, typename Then>
+ProposalId Writes::AfterMeasuring(const Change& change, bool is_long, Done done, Measure measure,
+                                  Then then) {
+  if (!is_long) return then(change, measure(change.txn), std::move(done));
+  auto held = std::make_unique<HeldChange>(change, std::move(done));
+  auto work = [measure, txn = held->txn.get()] { return measure(*txn); };
+  base::Offload(parts_.reader, std::move(work), parts_.strand,
+                [then, alive = lifetime_.token(), held = std::move(held)](auto measured) {
+                  if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+                  then(held->change(), std::move(measured), std::move(held->done));
+                });
+  return 0;
+}
+
 // An error after the change would read as if nothing had happened. The index does not know the
 // lengths of values on disk, so a reply that might not fit is read once on trial.
 ProposalId Writes::CheckReply(const Change& change, Done done) {
-  if (apply::ReplyBytes::AtMost(*parts_.store, options_.value_bytes_max).Of(change.txn) <=
-      parts_.reads->reply_bytes_max()) {
-    return SizeDeletion(change, std::move(done));
-  }
+  using Trial = std::optional<etcdserverpb::TxnRequest>;
+  const auto measure = [bytes = apply::ReplyBytes::AtMost(*parts_.store, options_.value_bytes_max),
+                        bytes_max = parts_.reads->reply_bytes_max()](const auto& txn) {
+    return bytes.Of(txn) <= bytes_max ? Trial() : ReadsOf(txn);
+  };
+  return AfterMeasuring(change, change.wide != nullptr, std::move(done), measure,
+                        [this](const Change& same, Trial trial, Done then) {
+                          return trial ? TryReply(same, *std::move(trial), std::move(then))
+                                       : SizeDeletion(same, std::move(then));
+                        });
+}
+
+ProposalId Writes::TryReply(const Change& change, etcdserverpb::TxnRequest reads, Done done) {
   const auto may = [&](const apply::Access& access) { return access.Txn(change.txn); };
   absl::Status allowed = DenialOr(absl::OkStatus(), change.who, may);
   if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
   const auto held = std::make_shared<HeldChange>(change, std::move(done));
-  held->reads = ReadsOf(held->txn);
+  held->reads = std::move(reads);
   const auto then = [this, alive = lifetime_.token(), held](const absl::Status& status,
                                                             const base::Reply&) {
     if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
@@ -100,7 +132,7 @@ ProposalId Writes::CheckReply(const Change& change, Done done) {
         absl::StrCat("etcdserver: nothing is changed: the reply would take more than the ",
                      parts_.reads->reply_bytes_max(),
                      " bytes that this member has memory for; ask for fewer keys at a time"));
-    const auto still = [&](const apply::Access& access) { return access.Txn(held->txn); };
+    const auto still = [&](const apply::Access& access) { return access.Txn(*held->txn); };
     held->done(DenialOr(std::move(too_long), held->who, still), {});
   };
   parts_.reads->ReadOnlyTxn({.request = &held->reads, .serializable = true}, then);
@@ -109,24 +141,23 @@ ProposalId Writes::CheckReply(const Change& change, Done done) {
 
 ProposalId Writes::SizeDeletion(const Change& change, Done done) {
   if (!knows_memory()) return Propose(change, {}, std::move(done));
-  const auto [least, most] = GlanceAtDeletion(change.txn, *parts_.store);
-  if (least.bytes() == most.bytes() || most.bytes() <= RoomFor(most, /*after_eviction=*/false)) {
-    return AwaitEviction(change, most, std::move(done));
-  }
-  if (least.bytes() > RoomFor(least, /*after_eviction=*/true)) {
-    return Propose(change, least, std::move(done));
-  }
-  auto held = std::make_unique<HeldChange>(change, std::move(done));
-  const auto measure = [txn = &held->txn, store = parts_.store] {
-    return MeasureDeletion(*txn, *store);
+  const mvcc::Store* const store = parts_.store;
+  const auto decide = [this, store](const Change& same, const DeletionBounds& bounds, Done then) {
+    const auto [least, most] = bounds;
+    if (least.bytes() == most.bytes() || most.bytes() <= RoomFor(most, /*after_eviction=*/false)) {
+      return AwaitEviction(same, most, std::move(then));
+    }
+    if (least.bytes() > RoomFor(least, /*after_eviction=*/true)) {
+      return Propose(same, least, std::move(then));
+    }
+    return AfterMeasuring(
+        same, /*is_long=*/true, std::move(then),
+        [store](const auto& txn) { return MeasureDeletion(txn, *store); },
+        std::bind_front(&Writes::AwaitEviction, this));
   };
-  base::Offload(
-      parts_.reader, measure, parts_.strand,
-      [this, alive = lifetime_.token(), held = std::move(held)](const Deletion& deletion) {
-        if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
-        AwaitEviction(held->change(), deletion, std::move(held->done));
-      });
-  return 0;
+  return AfterMeasuring(
+      change, change.wide != nullptr, std::move(done),
+      [store](const auto& txn) { return GlanceAtDeletion(txn, *store); }, decide);
 }
 
 ProposalId Writes::AwaitEviction(const Change& change, const Deletion& deletion, Done done) {

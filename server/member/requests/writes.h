@@ -58,6 +58,11 @@ class Writes {
                          const auth::AuthInfo& who = auth::kNobody);
   ProposalId Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
                  const auth::AuthInfo& who = auth::kNobody);
+  // The same for a wide one (apply/wide_txn.h). It is measured on reader(), and only apply asks the
+  // quotas of prefixes.
+  ProposalId WideTxn(std::shared_ptr<const etcdserverpb::TxnRequest> request, std::string_view body,
+                     Done done, const auth::AuthInfo& who);
+  base::Executor* reader() const { return parts_.reader; }
 
  private:
   // A Txn, or a deletion of a range as the Txn that does the same.
@@ -66,6 +71,7 @@ class Writes {
     apply::RequestKind kind;
     std::string_view body;
     const auth::AuthInfo& who;
+    std::shared_ptr<const etcdserverpb::TxnRequest> wide = nullptr;  // owns a wide `txn`
   };
   struct HeldChange;
 
@@ -77,8 +83,13 @@ class Writes {
 
   ProposalId ProposePut(const apply::PutView& put, std::string_view body, Done done,
                         const auth::AuthInfo& who);
-  // The steps of a change, in order. The first three may wait.
+  // Calls `then(change, measure(change.txn), done)`. `measure` runs on the reader if it is long.
+  template <typename Measure, typename Then>
+  ProposalId AfterMeasuring(const Change& change, bool is_long, Done done, Measure measure,
+                            Then then);
+  // The steps of a change, in order. All but the last may wait.
   ProposalId CheckReply(const Change& change, Done done);
+  ProposalId TryReply(const Change& change, etcdserverpb::TxnRequest reads, Done done);
   ProposalId SizeDeletion(const Change& change, Done done);
   ProposalId AwaitEviction(const Change& change, const Deletion& deletion, Done done);
   ProposalId Propose(const Change& change, const Deletion& deletion, Done done);

@@ -122,6 +122,10 @@ class Http2Session final : public ProtocolSession {
   // Of longer ones. They hold up no other request of this client: whoever makes them looks at
   // ClientMemory before.
   void CountLongReplies(int64_t change);
+  // What the client lets this stream send.
+  int64_t StreamWindow(GrpcStream* stream) const {
+    return initial_window_ + stream->wire().granted_bytes;
+  }
   // Bytes of request messages that are not complete.
   void CountAssembling(int64_t change) {
     assembling_.Add(change);
@@ -263,9 +267,6 @@ class Http2Session final : public ProtocolSession {
   void WriteTrailers(GrpcStream* stream);
   // Takes from the stream's queue what may leave now.
   void WriteQueued(GrpcStream* stream);
-  int64_t StreamWindow(GrpcStream* stream) const {
-    return initial_window_ + stream->wire().granted_bytes;
-  }
   // Moves all streams of `stalled` to those that can send.
   void Awaken(StreamList* stalled);
 

@@ -105,7 +105,12 @@ void UnaryCall::SetLongReply(size_t bytes) {
   session_->CountLongReplies(static_cast<int64_t>(bytes) - static_cast<int64_t>(long_reply_bytes_));
   long_reply_bytes_ = bytes;
   auto& replies = session_->owner()->long_replies;
-  replies[id()] = {bytes, session_->loop().now()};
+  const absl::Duration now = session_->loop().now();
+  window_wait_ += now - std::exchange(out_of_window_since_, std::nullopt).value_or(now);
+  if (session_->StreamWindow(this) <= 0) out_of_window_since_ = now;
+  // A client that grants its window in small steps leaves the connection idle, as one that has
+  // stopped does. So its waits add up to one stall.
+  replies[id()] = {bytes, out_of_window_since_ ? now - window_wait_ : now};
   if (bytes == 0) replies.erase(id());
 }
 

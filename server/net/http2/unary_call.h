@@ -5,6 +5,7 @@
 // Confined to the loop.
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -52,6 +53,8 @@ class UnaryCall final : public GrpcStream, public rpc::Call {
   size_t held_request_bytes_ = 0;  // until Finish
   size_t held_reply_bytes_ = 0;    // of a short reply, until the stream closes
   size_t long_reply_bytes_ = 0;    // of a long one, those that are not taken
+  absl::Duration window_wait_;     // how long that reply has waited for its own window in all
+  std::optional<absl::Duration> out_of_window_since_;
   absl::AnyInvocable<void()> on_cancel_;
 };
 

@@ -90,9 +90,9 @@ class ExhaustedDisk(_NoFreeSpace):
             self.scene.ask("Put", key=b"/bulk", value=os.urandom(250_000))
 
     def verify(self):
-        # These puts can overfill so small a memtable. The flush then fails, and the member waits.
-        until("the victim has given up", lambda: not self.victim.alive() or any(
-            text in self.victim.log_text() for text in ("refuses puts", "waits for free disk")))
+        until("the victim has given up",
+              lambda: not self.victim.alive() or "refuses puts" in self.victim.log_text())
+        require("waits for free disk" not in self.victim.log_text(), "the victim keeps serving")
 
 
 class FullDiskAtSnapshot(FullDisk):

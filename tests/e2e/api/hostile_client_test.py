@@ -1,5 +1,6 @@
 """Clients that misbehave, while another client goes on working."""
 
+import collections
 import contextlib
 import random
 import resource
@@ -14,7 +15,7 @@ import grpc
 import api
 import member
 from case import MemberTest
-from http2_frames import EMPTY_SETTINGS, PREFACE, frame, grpc_request
+from http2_frames import EMPTY_SETTINGS, PREFACE, WIDE_CONNECTION, frame, grpc_request
 
 # The beginning of a TLS 1.2 ClientHello.
 CLIENT_HELLO = (bytes.fromhex("16030100c8010000c40303") + bytes(range(32)) + b"\x00\x00\x1e"
@@ -161,6 +162,30 @@ class HostileClientTest(MemberTest):
                 while idle.recv(1 << 20):
                     pass
         self.assertEqual(m.errors(), [])
+
+    def test_slow_streams_hold_up_no_list_on_their_connection(self):
+        for number in range(120):
+            self.c.put(b"key%d" % number, bytes(100_000))
+        every = api.RangeRequest(key=b"key", range_end=b"kez")
+        with socket.create_connection(("127.0.0.1", self.m.port), timeout=20) as link:
+            link.sendall(session(b"Range", every, count=2) + WIDE_CONNECTION)
+            frames, received = link.makefile("rb"), collections.Counter()
+
+            def grant_and_read(stream, size):
+                link.sendall(frame(8, 0, stream, size.to_bytes(4, "big")))
+                head = frames.read(9)
+                received[int.from_bytes(head[5:], "big")] += len(
+                    frames.read(int.from_bytes(head[:3], "big")))
+
+            while min(received[1], received[3]) < 65_535:
+                grant_and_read(1, 1)
+            link.sendall(grpc_request(b"/etcdserverpb.KV/Range", every, stream=5))
+            over = member.deadline()
+            while received[5] == 0:
+                self.assertFalse(over(), "the third list waits")
+                for stream in 1, 3:
+                    grant_and_read(stream, 100)
+                time.sleep(0.05)
 
     def test_more_connections_than_descriptors(self):
         """Clients cannot take the descriptors that the member's own files need: it goes on with

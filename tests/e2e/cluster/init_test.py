@@ -282,6 +282,17 @@ class InitTest(unittest.TestCase):
             file.write_text(good)
         self.init("verify --dir cluster/m1")
 
+    def test_only_a_new_cluster_compacts_early(self):
+        name = "ETCD_AUTO_COMPACTION_MIN_RETENTION"
+        self.init("m1=a")
+        self.assertEqual(self.variables("m1/etcdd.env")[name], "5m")
+        settings = self.dir / "m1/etcdd.env"
+        settings.write_text(settings.read_text().replace(name + "=5m\n", ""))
+        for arguments in "renew", "add m2=b":
+            self.init(arguments)
+        for member_name in "m1", "m2":
+            self.assertNotIn(name, self.variables(member_name + "/etcdd.env"))
+
     def test_a_directory_of_1_2_0(self):
         for arguments in "m1=a --set ETCD_CLIENT_CRL_FILE=", "client app", "client gone":
             self.init(arguments)

@@ -19,6 +19,7 @@ _EXT4 = ["mkfs.ext4", "-q", "-m0", "-b4096"]
 # The command that makes each kind, and its mount options.
 KINDS = {"ext4": (_EXT4, "noinit_itable"),
          "ext4-writeback": (_EXT4, "noinit_itable,data=writeback"),
+         "ext4-reserved": ([*_EXT4, "-m40"], "noinit_itable"),
          "xfs": (["mkfs.xfs", "-q"], "defaults")}
 # ioctl_xfs_goingdown(2); ext4 has the same numbers.
 _SHUTDOWN = 0x8004587D

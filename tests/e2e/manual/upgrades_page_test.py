@@ -60,6 +60,8 @@ class UpgradesPageTest(reader.PageTest):
 
         self.follow(self.below("Upgrade a cluster"), desk)
         self.assert_all_run(self.programs()["etcdd"], desk, machines)
+        # A new directory has this setting, which the old release does not know.
+        desk.do("sed -i '$a ETCD_AUTO_COMPACTION_MIN_RETENTION=5m' cluster/*/etcdd.env")
         desk.do(_APPLY + " --package old.deb")
         self.assert_all_run(released.program(commit), desk, machines)
 

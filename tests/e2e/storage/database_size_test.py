@@ -52,6 +52,18 @@ class DatabaseSizeTest(AgeingCase):
         self.defragment(away)
         self.assertTrue(has_written_size())
 
+    def test_the_counted_growth_of_a_snapshot_lets_the_alarm_end(self):
+        self.begin(Load(20, 16, share=0), 16 * MIB, 256 * MIB,
+                   flags=["--snapshot-count=10", "--snapshot-catchup-entries=5",
+                          f"--max-request-bytes={3 * MIB}"])
+        away, common = self.others[0], self.rng.randbytes(4200)
+        away.kill()
+        self.write((b"/%d" % n, common + self.rng.randbytes(100)) for n in range(3200))
+        away.start().wait_for_log("applied snapshot")
+        # The margin is one largest request, and the member may have refused another.
+        self.until("the counted size",
+                   lambda: 9 * MIB < self.clients[away].status().dbSize < 10 * MIB)
+
     def test_garbage_of_compressed_values_does_not_fill_the_quota(self):
         # After compression, the keys take two thirds of the quota.
         self.begin(Load(20, 2000, compression=2, share=1.28), 96 * MIB, 256 * MIB, size=1,

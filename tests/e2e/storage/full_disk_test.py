@@ -11,6 +11,7 @@ import grpc
 
 import api
 import http_pages
+import loop_disk
 import small_disk
 from directories import IS_ROOT
 from doctor_case import DoctorCase, SideBySide, names
@@ -19,6 +20,8 @@ WAITS = "this member waits for free disk space"
 FULL = "the disk is full; this member refuses puts until it has free space"
 GOES_ON = "the disk is full; this member goes on in its preallocated WAL"
 SMALL_MEMTABLE = f"--memory-limit-bytes={128 << 20}"  # of 2 MiB
+IN_USER_NAMESPACE = ["setpriv", "--reuid=54321", "--regid=54321", "--clear-groups",
+                     "unshare", "--map-root-user"]
 
 
 @unittest.skipUnless(IS_ROOT, "mounts file systems")
@@ -183,23 +186,60 @@ class FullDiskTest(DoctorCase):
         m.wait_for_log(m.ready)
         self.client(m).put(b"k", b"v")
 
+    def test_a_delete_and_a_compaction_that_overfill_the_memtable_wait_for_space(self):
+        m = self.member(SMALL_MEMTABLE)
+        self.mount(m.data_dir, 200)
+        client = self.client(m.start())
+        # The delete takes more than one memtable, and the compaction more than the other two.
+        for number in range(1000):
+            client.txn([api.RequestOp(request_put={"key": b"h%d" % n}) for n in range(128)])
+            client.put(b"x%d" % number + bytes(3000), b"")
+        client.Defragment(api.message("DefragmentRequest")())
+        ballast = small_disk.fill(m.data_dir, 0)
+        self.until("the warning", lambda: small_disk.grow(ballast) or GOES_ON in m.messages())
+        revision = client.delete(b"x", range_end=b"y").header.revision
+        compaction = client.Compact.future(api.CompactionRequest(revision=revision, physical=True))
+        m.wait_for_log(FULL)
+        self.assertEqual(client.delete(b"h0").deleted, 1)
+        self.assertEqual(client.get(b"h", range_end=b"y", count_only=True).count, 127)
+        self.assertFalse(compaction.done())
+        os.remove(ballast)
+        compaction.result()
+        self.until("a put", lambda: client.put(b"k", b"v"))
+        self.assertEqual(m.errors(), [])
+
+    def test_the_root_of_a_user_namespace_has_no_reserved_blocks(self):
+        disk = loop_disk.LoopDisk(self, 400 << 20, "ext4-reserved")
+        m = self.member(data_dir=str(disk.path / "data"), prefix=IN_USER_NAMESPACE)
+        if subprocess.run([*m.prefix, m.program, "--version"], capture_output=True).returncode:
+            self.skipTest("another user cannot run etcdd in a user namespace")
+        disk.path.parent.chmod(0o755)
+        disk.path.chmod(0o777)
+        client = self.client(m.start())
+        self.put_until_refused(client, 1 << 20)
+        client.compact(client.delete(b"k", range_end=b"l").header.revision)
+        self.until("a put", lambda: client.put(b"k", b"v"))
+        self.assertEqual(m.errors(), [])
+
     def test_a_member_comes_back_after_a_failed_flush(self):
         m = self.member("--snapshot-count=30", SMALL_MEMTABLE)
         m.args += ["--wal-dir", os.path.join(m.scratch, "wal")]
-        self.mount(m.data_dir, 100)
+        self.mount(m.data_dir, 300)
         client = self.client(m.start())
+        noise = os.urandom(1 << 20)
         for number, free_kib in enumerate([0, 12, 1100]):
             for part in range(2):
                 self.until("a put", lambda: client.put(b"k%d%d" % (number, part),
                                                        os.urandom(1 << 20)))
-            for _ in range(3):
-                client.put(b"x" + os.urandom(1 << 20), b"")
+            keys = [b"x%d" % n + noise for n in range(10)]
+            for key in keys:
+                client.put(key, b"")
             client.Defragment(api.message("DefragmentRequest")())  # no flush is under way then
             waits = m.messages().count(WAITS)
             ballast = small_disk.fill(m.data_dir, free_kib)
-            # A delete is never refused, and these keys overfill the memtable.
+            # A delete is never refused, and these keys overfill all memtables.
             self.until("the wait", lambda: m.messages().count(WAITS) > waits or
-                       not client.delete(b"x", range_end=b"y"))
+                       not client.delete(keys.pop() if keys else b"x"))
             os.remove(ballast)
             self.until("all keys", lambda: self.count(client) == 2 * number + 2)
             self.clients = {m: client}

@@ -13,6 +13,7 @@ import case
 import http_pages
 import member
 import released
+from doctor_case import utl
 
 QUOTA = 8 << 20
 OVERSHOOT_MAX = QUOTA // 10
@@ -96,6 +97,23 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
             for _ in range(1000):
                 client.put(b"k", os.urandom(500_000))
         self.until("a put", lambda: client.put(b"k", b"v"))
+
+    def test_history_alone_does_not_raise_it_with_a_minimum_retention(self):
+        m = self.member("--quota-backend-bytes", str(QUOTA), "--unsafe-no-fsync",
+                        "--auto-compaction-min-retention=1s", "--auto-compaction-retention=1h")
+        client = self.client(m.start())
+        for number in range(2 * QUOTA // 40_000):
+            # The client slows down if it has to, so the minimum retention fits on any machine.
+            self.until("space", lambda: client.status().dbSize < 0.95 * QUOTA)
+            revision = client.put(b"k%d" % (number % 20), os.urandom(40_000)).header.revision
+        client.get(b"k0", revision=revision - QUOTA // 2 // 40_000)
+        self.assertNotIn("alarm raised", m.messages())
+        line = m.wait_for_log("compacting early, because history fills the quota of a member")
+        self.assertEqual(line["quota-size-bytes"], QUOTA)
+        self.assertIn("It has compacted early", utl("doctor", "--endpoints", m.endpoint).stdout)
+        with self.assertRaisesRegex(grpc.RpcError, "database space exceeded"):
+            for number in range(1000):
+                client.put(b"live%d" % number, os.urandom(40_000))
 
     def test_near_the_quota_a_small_compaction_gives_space_back(self):
         quota = 4 * QUOTA

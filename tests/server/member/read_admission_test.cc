@@ -130,6 +130,16 @@ TEST_F(ReadAdmissionTest, AReadWaitsForSlowRepliesButNotForStalledOnes) {
   EXPECT_TRUE(list->permit.has_value());
 }
 
+TEST_F(ReadAdmissionTest, EachStalledReplyLetsOneMoreBeBuilt) {
+  auto& sending = greedy_.owner->long_replies;
+  for (const int stream : {1, 3}) sending[stream] = {15 * kMB, clock_.Monotonic()};
+  clock_.AdvanceBy(absl::Seconds(1));
+  for (const int stream : {5, 7, 9}) sending[stream] = {15 * kMB, clock_.Monotonic()};
+  EXPECT_TRUE(Ask(greedy_, 15 * kMB)->permit.has_value());
+  sending[11] = {15 * kMB, clock_.Monotonic()};
+  EXPECT_FALSE(Ask(greedy_, 15 * kMB)->permit.has_value());
+}
+
 TEST_F(ReadAdmissionTest, AReadThatAsksAgainEndsBeforeTheNextBegins) {
   ReadPointer second;
   admission_->Ask(greedy_.owner.get(), kMB, [&](const auto&) {

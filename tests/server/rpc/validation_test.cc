@@ -4,7 +4,11 @@
 
 #include <google/protobuf/text_format.h>
 
+#include <algorithm>
+#include <random>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
@@ -96,6 +100,75 @@ TEST(CheckTxnTest, AnswersAsEtcd) {
     EXPECT_EQ(status.message(), c.error) << c.request;
     EXPECT_EQ(status.ok() || absl::IsInvalidArgument(status), true) << c.request;
   }
+}
+
+TEST(CheckTxnTest, TheBytesShowAllErrorsButDuplicateKeys) {
+  for (const TxnCase& c : kTxnCases) {
+    const char* const error = std::string(c.error) == kDuplicate ? "" : c.error;
+    EXPECT_EQ(CheckTxnBytes(ParseTxn(c.request).SerializeAsString(), 128).message(), error)
+        << c.request;
+  }
+  const auto nested = ParseTxn("success { request_txn { failure { } failure { } } }");
+  EXPECT_EQ(CheckTxnBytes(nested.SerializeAsString(), 2).message(), kTooMany);
+  EXPECT_EQ(CheckTxnBytes(nested.SerializeAsString(), 3).message(), kNoKey);
+  EXPECT_TRUE(CheckTxnBytes("\x12\x05", 128).ok());
+}
+
+using Ops = google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>;
+
+// KV-048 and KV-049, pair by pair.
+struct NaiveWrites {
+  bool Meets(const std::string& key) const {
+    return std::ranges::any_of(ranges, [&key](const auto& range) {
+      return range.second.empty() ? key == range.first : range.first <= key && key < range.second;
+    });
+  }
+  // False: a key is written twice.
+  bool Add(const Ops& ops) {
+    for (const auto& op : ops) {
+      const auto& range = op.request_delete_range();
+      if (op.has_request_delete_range()) ranges.emplace(range.key(), range.range_end());
+    }
+    for (const auto& op : ops) {
+      NaiveWrites failure = *this;
+      if (!op.has_request_txn()) continue;
+      if (!Add(op.request_txn().success()) || !failure.Add(op.request_txn().failure())) return false;
+      ranges.merge(failure.ranges);
+    }
+    return std::ranges::all_of(ops, [this](const auto& op) {
+      const std::string& key = op.request_put().key();
+      return !op.has_request_put() || (!Meets(key) && ranges.emplace(key, "").second);
+    });
+  }
+
+  std::set<std::pair<std::string, std::string>> ranges;
+};
+
+void AddRandomOps(int depth, std::mt19937* random, etcdserverpb::TxnRequest* txn) {
+  const auto key = [random] { return std::string(1, static_cast<char>((*random)() % 12)); };
+  for (Ops* ops : {txn->mutable_success(), txn->mutable_failure()}) {
+    for (auto count = (*random)() % 4; count > 0; --count) {
+      const auto kind = (*random)() % (depth > 0 ? 7 : 4);
+      if (kind < 2) ops->Add()->mutable_request_put()->set_key(key());
+      if (kind == 2 || kind == 3) ops->Add()->mutable_request_delete_range()->set_key(key());
+      if (kind == 3) ops->rbegin()->mutable_request_delete_range()->set_range_end(key());
+      if (kind > 3) AddRandomOps(depth - 1, random, ops->Add()->mutable_request_txn());
+    }
+  }
+}
+
+TEST(CheckTxnTest, FindsTheDuplicateKeysThatANaiveCheckFinds) {
+  int accepted = 0;
+  for (int seed = 0; seed < 5000; ++seed) {
+    std::mt19937 random(seed);
+    etcdserverpb::TxnRequest txn;
+    AddRandomOps(seed % 4, &random, &txn);
+    const bool is_valid = NaiveWrites().Add(txn.success()) && NaiveWrites().Add(txn.failure());
+    ASSERT_EQ(CheckTxn(txn, 128).message(), is_valid ? "" : kDuplicate) << txn.DebugString();
+    accepted += is_valid ? 1 : 0;
+  }
+  EXPECT_GT(accepted, 1000);
+  EXPECT_LT(accepted, 4500);
 }
 
 // A chain of nested Txns with so many ranges on each level.

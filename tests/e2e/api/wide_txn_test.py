@@ -1,0 +1,102 @@
+"""Txns with thousands of operations, which a member parses and applies beside other requests."""
+
+import base64
+import json
+import unittest
+import urllib.request
+
+import grpc
+
+import api
+import case
+
+COUNT = 6000
+KEYS = [b"k%05d" % number for number in range(COUNT)]
+
+
+def tree(ops):
+    """Nested Txns that run `ops` in order, within --max-txn-ops."""
+    while len(ops) > 30:
+        ops = [{"request_txn": {"success": ops[at:at + 30]}} for at in range(0, len(ops), 30)]
+    return ops
+
+
+def leaves(response):
+    for each in response.responses:
+        yield from leaves(each.response_txn) if each.HasField("response_txn") else [each]
+
+
+def puts(**fields):
+    return [{"request_put": {"key": key, **fields}} for key in KEYS]
+
+
+def txn(*lists):
+    return api.TxnRequest(success=[{"request_txn": {"success": tree(ops)}} for ops in lists])
+
+
+class WideTxnTest(case.ProcessesTest):
+
+    def test_all_members_apply_it_and_the_answer_is_whole(self):
+        cluster = self.started(3, f"--memory-limit-bytes={256 << 20}")
+        client = self.clients[cluster.members[0]]
+        first = client.Txn(txn(puts(value=b"one"))).header.revision
+        watch = api.Stream(client.Watch)
+        self.addCleanup(watch.cancel)
+        watch.send(api.WatchRequest(create_request={"key": KEYS[-1], "prev_kv": True}))
+        next(watch)
+        gets = [{"request_range": {"key": key}} for key in KEYS]
+        deletes = [{"request_delete_range": {"key": key, "range_end": b"l"}} for key in KEYS[::-1]]
+        reply = client.Txn(txn(puts(value=b"two", prev_kv=True, ignore_lease=True), gets, deletes))
+        self.assertEqual(reply.header.revision, first + 1)
+        answers = list(leaves(reply))
+        self.assertEqual([(each.response_put.prev_kv.key, each.response_put.prev_kv.value)
+                          for each in answers[:COUNT]], [(key, b"one") for key in KEYS])
+        self.assertEqual({each.response_range.kvs[0].value for each in answers[COUNT:-COUNT]},
+                         {b"two"})
+        self.assertEqual({each.response_delete_range.deleted for each in answers[-COUNT:]}, {1})
+        self.assertEqual([(event.kv.value, event.prev_kv.value) for event in next(watch).events],
+                         [(b"two", b"one"), (b"", b"one")])
+        self.same_hashes(cluster.members)
+        self.no_errors(cluster)
+
+    def test_it_gets_the_errors_of_a_narrow_one(self):
+        client = self.client(self.member().start())
+        client.Txn(txn(puts()))
+        to_the_end = {"request_delete_range": {"key": KEYS[-1], "range_end": b"\0"}}
+        for text, request in {
+                "too many operations": api.TxnRequest(success=puts()),
+                "key is not provided": txn(puts(), [{"request_range": {}}, {}]),
+                "key not found": txn([to_the_end], puts(ignore_value=True)),
+                "duplicate key": txn(puts(), puts()[-1:]),
+                "request is too large": txn(puts(value=bytes(300)))}.items():
+            self.assert_code(grpc.StatusCode.INVALID_ARGUMENT, text, client.Txn, request)
+        self.assert_code(grpc.StatusCode.INTERNAL, "", client.Txn,
+                         txn(puts()).SerializeToString()[:-1])
+        self.assertEqual(client.status().header.revision, 2)
+
+    def test_many_at_once_of_which_some_are_cancelled(self):
+        m = self.member().start()
+        client = self.client(m)
+        unknown_field = b"\x78\x01"
+        request = txn(puts()).SerializeToString()
+        calls = [client.Txn.future(request + unknown_field * (number % 3), timeout=120)
+                 for number in range(12)]
+        for call in calls[::2]:
+            call.cancel()
+        self.assertEqual(len({call.result().header.revision for call in calls[1::2]}), 6)
+        calls = [client.Txn.future(request, timeout=120) for _ in range(12)]
+        calls[0].result()
+        self.assertEqual(m.terminate(), 0)
+        self.assertEqual(m.errors(), [])
+
+    def test_as_json(self):
+        m = self.member().start()
+        ops = [{"request_put": {"key": base64.b64encode(key).decode()}} for key in KEYS]
+        body = json.dumps({"success": tree(ops)}).encode()
+        with urllib.request.urlopen(f"http://{m.endpoint}/v3/kv/txn", body) as answer:
+            self.assertTrue(json.load(answer)["succeeded"])
+        self.assertEqual(self.client(m).get(b"k", range_end=b"l", count_only=True).count, COUNT)
+
+
+if __name__ == "__main__":
+    unittest.main()

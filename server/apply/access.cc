@@ -22,11 +22,13 @@ absl::Status CheckTxn(const Access& may, const etcdserverpb::TxnRequest& request
         ETCDD_RETURN_IF_ERROR(may.Range(op.request_range().key(), op.request_range().range_end()));
       } else if (op.has_request_put()) {
         const auto& put = op.request_put();
-        const int64_t lease = put.lease() != 0 && leases->insert(put.lease()).second ? put.lease() : 0;
-        ETCDD_RETURN_IF_ERROR(may.Put({put.key(), put.value(), lease, put.prev_kv(), false, false}));
+        const bool is_new_lease = put.lease() != 0 && leases->insert(put.lease()).second;
+        ETCDD_RETURN_IF_ERROR(may.Put(
+            {put.key(), put.value(), is_new_lease ? put.lease() : 0, put.prev_kv(), false, false}));
       } else if (op.has_request_delete_range()) {
         const auto& erased = op.request_delete_range();
-        ETCDD_RETURN_IF_ERROR(may.DeleteRange({erased.key(), erased.range_end(), erased.prev_kv()}));
+        ETCDD_RETURN_IF_ERROR(
+            may.DeleteRange({erased.key(), erased.range_end(), erased.prev_kv()}));
       } else if (op.has_request_txn()) {
         ETCDD_RETURN_IF_ERROR(CheckTxn(may, op.request_txn(), leases));
       }

@@ -132,7 +132,8 @@ struct NaiveWrites {
     for (const auto& op : ops) {
       NaiveWrites failure = *this;
       if (!op.has_request_txn()) continue;
-      if (!Add(op.request_txn().success()) || !failure.Add(op.request_txn().failure())) return false;
+      const auto& txn = op.request_txn();
+      if (!Add(txn.success()) || !failure.Add(txn.failure())) return false;
       ranges.merge(failure.ranges);
     }
     return std::ranges::all_of(ops, [this](const auto& op) {

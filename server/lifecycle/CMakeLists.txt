@@ -3,12 +3,12 @@ etcdd_library(
   SOURCES damage_report.cc leftover_watch.cc member_run.cc member_start.cc peer_survey.cc
           promotion.cc restart_loop.cc start_decision.cc
           failover/command.cc failover/failover.cc failover/revision_bump.cc
-          failover/rivals.cc failover/sources.cc listed_start.cc start_survey.cc
+          failover/rivals.cc failover/sources.cc start_survey.cc
           interrupted_install.cc options.cc storage.cc
   HEADERS damage_report.h leftover_watch.h member_run.h member_start.h peer_survey.h
           promotion.h restart_loop.h run_parts.h start_decision.h
           failover/command.h failover/failover.h failover/revision_bump.h
-          failover/rivals.h failover/sources.h listed_start.h start_survey.h
+          failover/rivals.h failover/sources.h start_survey.h
           interrupted_install.h options.h storage.h
   DEPENDS absl::status absl::statusor etcdd_config etcdd_repair etcdd_member etcdd_snap
   PRIVATE_DEPENDS etcdd_wal)

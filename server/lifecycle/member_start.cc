@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/buckets.h"
 #include "server/base/check.h"
@@ -45,6 +46,18 @@ absl::Status ReadAllRecords(const mvcc::View& view) {
   return absl::OkStatus();
 }
 
+// Saves the release and the bootstrap id of the cluster, which the member needs after a crash.
+absl::Status RecordJoinedCluster(base::FileSystem& fs, const DataDir& dir,
+                                 const joining::Admission& place) {
+  ETCDD_CHECK(place.cluster.has_value());
+  const JoinedCluster& cluster = *place.cluster;
+  if (!place.id_is_from_repair) {
+    ETCDD_RETURN_IF_ERROR(SetClusterRelease(
+        fs, dir, cluster.release ? membership::ReleaseText(*cluster.release) : ""));
+  }
+  return SaveToldBootstrapId(fs, dir, cluster.cluster_id, cluster.member_id, cluster.bootstrap_id);
+}
+
 }  // namespace
 
 MemberStart::MemberStart(const Config* config, const RunParts* parts, MemberStorage* storage,
@@ -59,17 +72,10 @@ MemberStart::MemberStart(const Config* config, const RunParts* parts, MemberStor
       dir_(config->data_dir, config->wal_dir) {}
 
 absl::StatusOr<OpenedMember> MemberStart::Open() {
-  using enum StartAction;
-  facts_.obeys_force_flag = config_.force_new_cluster && history_.is_first_start;
-  ETCDD_RETURN_IF_ERROR(ReadFiles());
-  StartStep step{kLock};
-  while (step.action != kJoinOrFound && step.action != kStartAsListed && step.action != kRestart) {
-    step = DecideStart(config_, facts_);
-    history_.is_waiting = step.action == kJoinOrFound || step.action == kWait;
-    ETCDD_RETURN_IF_ERROR(Act(step));
-  }
+  ETCDD_ASSIGN_OR_RETURN(const StartCase start_case, Prepare());
   ETCDD_RETURN_IF_ERROR(ListenForClients());
-  absl::StatusOr<OpenedMember> member = OpenMember(step.action);
+  ETCDD_ASSIGN_OR_RETURN(Bootstrapped log, Bootstrap(start_case));
+  absl::StatusOr<OpenedMember> member = OpenMember(std::move(log));
   ETCDD_RETURN_IF_ERROR(NoteDamage(member.status()));
   history_.is_waiting = false;
   ETCDD_RETURN_IF_ERROR(RecordForceFlag());
@@ -78,6 +84,81 @@ absl::StatusOr<OpenedMember> MemberStart::Open() {
     ETCDD_RETURN_IF_ERROR(WriteFailoverRecord(fs_, dir_, *failover));
   }
   return member;
+}
+
+absl::StatusOr<Bootstrapped> MemberStart::Bootstrap(StartCase start_case) {
+  switch (start_case) {
+    case StartCase::kNewCluster: {
+      ETCDD_RETURN_IF_ERROR(CheckClusterIsNew());
+      ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs_, dir_, ""));
+      BootstrapOptions options = OpenLogOptions();
+      if (new_place_->founders.empty()) options.others = OtherMembers(ListedConfig());
+      return OpenLog(options);  // with one committed entry for each member
+    }
+    case StartCase::kJoinCluster: {
+      ETCDD_RETURN_IF_ERROR(FetchCluster());
+      ETCDD_RETURN_IF_ERROR(NoteDamage(RecordJoinedCluster(fs_, dir_, *new_place_)));
+      return OpenLog(OpenLogOptions());  // without entries: the leader sends them
+    }
+    case StartCase::kRestart:
+      return OpenLog(OpenLogOptions());  // and compares it with the database
+  }
+  return absl::InternalError("unknown case of a start");
+}
+
+absl::Status MemberStart::CheckClusterIsNew() {
+  if (new_place_.has_value()) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(FindListedPeers());
+  ETCDD_RETURN_IF_ERROR(CheckNotBootstrapped(ListedConfig(), InAnyCluster(host_)));
+  new_place_.emplace();
+  return absl::OkStatus();
+}
+
+absl::Status MemberStart::FetchCluster() {
+  if (new_place_.has_value()) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(FindListedPeers());
+  ETCDD_ASSIGN_OR_RETURN(
+      JoinedCluster cluster,
+      JoinCluster(ListedConfig(), InAnyCluster(host_), absl::bind_front(&Host::SameUrls, &host_)));
+  new_place_.emplace().cluster = std::move(cluster);
+  return absl::OkStatus();
+}
+
+absl::Status MemberStart::FindListedPeers() {
+  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  ETCDD_RETURN_IF_ERROR(ListenForClients());
+  if (!parts_.discover) return absl::OkStatus();
+  ETCDD_ASSIGN_OR_RETURN(discovered_, parts_.discover());
+  return CheckInitialCluster(*discovered_);
+}
+
+absl::StatusOr<Bootstrapped> MemberStart::OpenLog(const BootstrapOptions& options) {
+  if (parts_.discover && facts_.directory.had_wal) {
+    ETCDD_LOG(kWarn,
+              "discovery token is ignored since cluster already initialized; "
+              "valid logs are found",
+              {{"wal-dir", dir_.WalDir()}});
+  }
+  absl::StatusOr<Bootstrapped> log = server::Bootstrap(fs_, options, *storage_.backend());
+  ETCDD_RETURN_IF_ERROR(NoteDamage(log.status()));
+  return log;
+}
+
+absl::StatusOr<StartCase> MemberStart::Prepare() {
+  using enum StartAction;
+  facts_.obeys_force_flag = config_.force_new_cluster && history_.is_first_start;
+  ETCDD_RETURN_IF_ERROR(ReadFiles());
+  while (true) {
+    const StartStep step = DecideStart(config_, facts_);
+    history_.is_waiting = step.action == kJoinOrFound || step.action == kWait;
+    if (step.action == kReady) return ChooseCase(config_, facts_.directory);
+    if (step.action == kJoinOrFound) {
+      absl::StatusOr<StartCase> found = JoinOrFound();
+      ETCDD_RETURN_IF_ERROR(NoteDamage(found.status()));
+      return found;
+    }
+    ETCDD_RETURN_IF_ERROR(Act(step));
+  }
 }
 
 // A member that is being forced has no cluster that could repair it.
@@ -146,11 +227,7 @@ absl::Status MemberStart::Act(const StartStep& step) {
     case kReportLostLog:
       return NoteDamage(ReportLostLog());
     case kJoinOrFound:
-      return NoteDamage(JoinOrFound());
-    case kStartAsListed:
-      ETCDD_CHECK(!facts_.directory.had_wal && facts_.has_applied == false);
-      return AskListed();
-    case kRestart:
+    case kReady:
       break;
   }
   return absl::OkStatus();
@@ -202,7 +279,8 @@ absl::Status MemberStart::PrepareDataDir() {
     // into the directory before the first question.
     const bool stays_empty = !config_.peer_tls.auto_tls && !config_.client_tls.auto_tls &&
                              fs_.List(dir_.root()).value_or(std::vector<std::string>()).empty();
-    if (stays_empty) ETCDD_RETURN_IF_ERROR(AskListed());
+    const bool joins = config_.initial_cluster_state == "existing";
+    if (stays_empty) ETCDD_RETURN_IF_ERROR(joins ? FetchCluster() : CheckClusterIsNew());
     ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs_, dir_.MemberDir()));
     ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs_, DirectoryIdPath(dir_), ""));
   }
@@ -311,7 +389,7 @@ absl::Status MemberStart::CheckNoTwin() {
 absl::Status MemberStart::ReportLostLog() {
   // Bootstrap names these two signs in its error.
   if (facts_.has_applied == true || facts_.directory.had_wal) {
-    ETCDD_RETURN_IF_ERROR(OpenLog(StartAction::kReportLostLog).status());
+    ETCDD_RETURN_IF_ERROR(OpenLog(OpenLogOptions()).status());
   }
   return LogDamage(absl::NotFoundError(
       absl::StrCat("there is no WAL in ", dir_.WalDir(), ", but this member had one")));
@@ -363,7 +441,7 @@ absl::Status MemberStart::RecordForceFlag() {
                                    : base::RemoveDurably(fs_, mark);
 }
 
-absl::Status MemberStart::JoinOrFound() {
+absl::StatusOr<StartCase> MemberStart::JoinOrFound() {
   const std::optional<Owner>& owner = facts_.directory.owner;
   joining::Self self;
   if (owner.has_value()) self.empty_log_id = owner->member_id;
@@ -381,7 +459,7 @@ absl::Status MemberStart::JoinOrFound() {
   ETCDD_RETURN_IF_ERROR(CheckSameFiles());
   if (new_place_->keeps_log) {
     new_place_.reset();
-    return absl::OkStatus();
+    return StartCase::kRestart;
   }
   history_.began_empty |= !damage_.rejoin_note.has_value();
   if (new_place_->replaced_id != 0 && !damage_.rejoin_note.has_value()) {
@@ -396,18 +474,16 @@ absl::Status MemberStart::JoinOrFound() {
     ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
     ETCDD_RETURN_IF_ERROR(storage_.Open());
   }
-  if (const auto& cluster = new_place_->cluster) {
-    if (new_place_->id_is_from_repair) return absl::OkStatus();
-    const auto& release = cluster->release;
-    return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
-  }
+  if (new_place_->cluster.has_value()) return StartCase::kJoinCluster;
   host_.RefuseWith(
       new_place_->restores ? membership::Activity::kRestores : membership::Activity::kFounds,
       new_place_->restores ? "this member restores the backup: the others wait for it"
                            : "this member founds its cluster");
   ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs_, dir_, ""));
   ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs_, UnfinishedMarkPath(dir_), ""));
-  return new_place_->restores ? Restore() : absl::OkStatus();
+  if (!new_place_->restores) return StartCase::kNewCluster;
+  ETCDD_RETURN_IF_ERROR(Restore());
+  return StartCase::kRestart;
 }
 
 absl::Status MemberStart::Restore() {
@@ -435,14 +511,6 @@ BootstrapOptions MemberStart::NewLogOptions() const {
   return options;
 }
 
-absl::Status MemberStart::AskListed() {
-  if (listed_.has_value()) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
-  ETCDD_RETURN_IF_ERROR(ListenForClients());
-  ETCDD_ASSIGN_OR_RETURN(listed_, AskListedCluster(config_, parts_));
-  return absl::OkStatus();
-}
-
 BootstrapOptions MemberStart::OpenLogOptions() const {
   BootstrapOptions bootstrap = NewLogOptions();
   bootstrap.backend_existed = storage_.backend_existed();
@@ -454,35 +522,11 @@ BootstrapOptions MemberStart::OpenLogOptions() const {
   return bootstrap;
 }
 
-absl::StatusOr<Bootstrapped> MemberStart::OpenLog(StartAction action) {
-  if (parts_.discover && facts_.directory.had_wal) {
-    ETCDD_LOG(kWarn,
-              "discovery token is ignored since cluster already initialized; "
-              "valid logs are found",
-              {{"wal-dir", dir_.WalDir()}});
-  }
-  BootstrapOptions bootstrap = OpenLogOptions();
-  if (action == StartAction::kStartAsListed) {
-    bootstrap.join = listed_->join;
-    if (!bootstrap.join.has_value()) bootstrap.others = OtherMembers(listed_->config);
-    const auto release = bootstrap.join.has_value() ? bootstrap.join->release : std::nullopt;
-    ETCDD_RETURN_IF_ERROR(
-        SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : ""));
-  }
-  if (const auto& join = bootstrap.join) {
-    ETCDD_RETURN_IF_ERROR(
-        SaveToldBootstrapId(fs_, dir_, join->cluster_id, join->member_id, join->bootstrap_id));
-  }
-  ETCDD_ASSIGN_OR_RETURN(Bootstrapped member, Bootstrap(fs_, bootstrap, *storage_.backend()));
+absl::StatusOr<OpenedMember> MemberStart::OpenMember(Bootstrapped member) {
   for (const std::string& path :
        {UnfinishedMarkPath(dir_), DirectoryIdPath(dir_), BlockedRestorePath(dir_)}) {
     if (fs_.Exists(path)) ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs_, path));
   }
-  return member;
-}
-
-absl::StatusOr<OpenedMember> MemberStart::OpenMember(StartAction action) {
-  ETCDD_ASSIGN_OR_RETURN(Bootstrapped member, OpenLog(action));
   restarted_ = member.restarted;
   ETCDD_LOG(kInfo, restarted_ ? "restarting local member" : "starting local member",
             {{"cluster-id", base::LogId(member.cluster_id)},

@@ -1,7 +1,7 @@
 #pragma once
 
-// Takes a member from its data directory to an open WAL and database. It reads the directory
-// (server/datadir/directory_state.h), asks start_decision.h for the next step, and takes that step.
+// Takes a member from its data directory to an open WAL and database. `Bootstrap` has the three
+// cases of a start. `Prepare` comes first: it takes the steps that start_decision.h chooses.
 //
 // Blocks. Confined to the thread that starts the member.
 
@@ -16,10 +16,10 @@
 #include "server/lifecycle/damage_report.h"
 #include "server/lifecycle/joining/joiner.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
-#include "server/lifecycle/listed_start.h"
 #include "server/lifecycle/run_parts.h"
 #include "server/lifecycle/start_decision.h"
 #include "server/lifecycle/storage.h"
+#include "server/start/bootstrap.h"
 
 namespace etcdd::server {
 
@@ -45,6 +45,20 @@ class MemberStart {
   bool restarted() const { return restarted_; }
 
  private:
+  absl::StatusOr<Bootstrapped> Bootstrap(StartCase start_case);
+  // These two ask the listed peers, unless the member knows its place already. They write no file
+  // of a member.
+  absl::Status CheckClusterIsNew();
+  absl::Status FetchCluster();
+  absl::Status FindListedPeers();
+  // Creates the WAL if there is none.
+  absl::StatusOr<Bootstrapped> OpenLog(const BootstrapOptions& options);
+  // Checks and records the member's identity, and connects the host.
+  absl::StatusOr<OpenedMember> OpenMember(Bootstrapped member);
+
+  // Locks the directory, opens the database, and does what `auto`, a repair, a restore or a
+  // failover needs.
+  absl::StatusOr<StartCase> Prepare();
   absl::Status Act(const StartStep& step);
   absl::Status ReadFiles();
   // Reads the directory again after a step that should change its layout. Fails if it has not.
@@ -66,16 +80,12 @@ class MemberStart {
   // With `auto`, --force-new-cluster counts again only after a start without it.
   absl::Status RecordForceFlag();
   // Finds the cluster of an empty member that has `auto`, or has given up its files.
-  absl::Status JoinOrFound();
+  absl::StatusOr<StartCase> JoinOrFound();
   absl::Status Restore();
   BootstrapOptions NewLogOptions() const;
-  // Fills in listed_, once.
-  absl::Status AskListed();
   // The settings by which a new WAL is made.
-  const Config& ListedConfig() const { return listed_.has_value() ? listed_->config : config_; }
+  const Config& ListedConfig() const { return discovered_.has_value() ? *discovered_ : config_; }
   BootstrapOptions OpenLogOptions() const;
-  absl::StatusOr<Bootstrapped> OpenLog(StartAction action);
-  absl::StatusOr<OpenedMember> OpenMember(StartAction action);
   // Records in the DamageReport if `status` calls for a repair. Returns `status`.
   absl::Status NoteDamage(absl::Status status);
 
@@ -92,8 +102,8 @@ class MemberStart {
   StartFacts facts_;
   std::optional<membership::Release> taken_over_;
   std::optional<FailoverRecord> planned_failover_;
-  std::optional<joining::Admission> new_place_;
-  std::optional<ListedStart> listed_;
+  std::optional<joining::Admission> new_place_;  // of a member without a WAL, once it is known
+  std::optional<Config> discovered_;             // with the members and the token from discovery
   bool was_serving_ = false;  // until this process saw another cluster
   bool restarted_ = false;
   bool listens_for_clients_ = false;

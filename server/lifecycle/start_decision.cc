@@ -31,6 +31,19 @@ bool MustGiveWay(const LogFacts& own, const SurveyedPeer& peer) {
          CompareWithOwn(peer, data) != membership::DataOrder::kOlder;
 }
 
+// nullopt: it is a locked directory of etcdd.
+std::optional<StartStep> DecideLayout(const DirectoryState& dir) {
+  using enum StartAction;
+  using Layout = DirectoryState::Layout;
+  if (dir.layout == Layout::kUnusable) return StartStep{kRefuse, dir.problem};
+  if (dir.layout == Layout::kWalOnly) return StartStep{kResumeRepair, dir.problem};
+  if (dir.layout == Layout::kVersionLost) return StartStep{kRepairVersion};
+  if (dir.layout == Layout::kEtcd) return StartStep{kTakeOver};
+  if (dir.layout == Layout::kEmpty || !dir.is_locked) return StartStep{kLock};
+  if (dir.layout == Layout::kHalfFounded) return StartStep{kDropHalfFounded};
+  return std::nullopt;
+}
+
 // For a cluster of one whose settings list others. nullopt: it may serve.
 std::optional<StartStep> DecideBesideRival(const Config& config, const StartFacts& facts) {
   if (!facts.peers.has_value()) return StartStep{StartAction::kAskPeers};
@@ -74,10 +87,11 @@ std::optional<StartStep> DecideClusterOfOne(const Config& config, const StartFac
   return std::nullopt;
 }
 
-// For --force-new-cluster. nullopt: the member obeys it.
+// nullopt: --force-new-cluster is not given, or the member obeys it.
 std::optional<StartStep> DecideForceFlag(const Config& config, const StartFacts& facts) {
   using enum StartAction;
   const DirectoryState& dir = facts.directory;
+  if (!facts.obeys_force_flag) return std::nullopt;
   if (dir.log != DirectoryState::Log::kPresent) {
     if (!config.IsAuto()) return std::nullopt;
     return StartStep{kIgnoreForce, absl::FailedPreconditionError("this member has no data")};
@@ -106,7 +120,7 @@ StartStep ContinueFailover(const Config& config, const StartFacts& facts) {
   }
   if (!facts.has_applied.has_value()) return {kOpenDatabase};
   if (stage == kPrepared) return {kWriteFailover};
-  return {stage == kWritten ? kClaimFailover : kRestart};
+  return {stage == kWritten ? kClaimFailover : kReady};
 }
 
 absl::Status NothingToForce(uint64_t new_id) {
@@ -129,7 +143,57 @@ absl::Status UnfinishedJoin(const Config& config) {
       "again. To run alone, give an empty --data-dir"));
 }
 
+// nullopt: no repair and no failover is unfinished.
+std::optional<StartStep> DecideUnfinished(const Config& config, const StartFacts& facts) {
+  using enum StartAction;
+  using Note = DirectoryState::Note;
+  const DirectoryState& dir = facts.directory;
+  const auto repair = [](const absl::Status& cause) { return StartStep{kResumeRepair, cause}; };
+  if (dir.note == Note::kOfOtherMember) return StartStep{kDropNote};
+  if (dir.note == Note::kSettingAside) return repair(RemovalError(dir.noted.found));
+  if (dir.note == Note::kDeleting) return repair(absl::DataLossError(dir.noted.found));
+  if (dir.has_stale_failover) return StartStep{kDropFailoverRecord};
+  if (dir.failover.has_value()) return ContinueFailover(config, facts);
+  if (facts.obeys_force_flag) return std::nullopt;  // it uses what is left of a corrupt WAL
+  if (dir.note == Note::kLogFails) return repair(dir.problem);
+  if (dir.note == Note::kRemoved) return repair(RemovalError(dir.noted.found));
+  return std::nullopt;
+}
+
+// nullopt: the data is not left over from another installation.
+std::optional<StartStep> DecideLeftover(const Config& config, const StartFacts& facts) {
+  const DirectoryState& dir = facts.directory;
+  const bool is_alone = dir.log == DirectoryState::Log::kPresent && dir.HasOneVoter();
+  if (!is_alone || config.initial_cluster.size() <= 1) return std::nullopt;
+  if (config.IsAuto()) return DecideClusterOfOne(config, facts);
+  return facts.obeys_force_flag ? std::nullopt : DecideBesideRival(config, facts);
+}
+
+StartStep DecideByLog(const Config& config, const StartFacts& facts, bool has_applied) {
+  using enum StartAction;
+  using Log = DirectoryState::Log;
+  using Note = DirectoryState::Note;
+  const DirectoryState& dir = facts.directory;
+  const bool rejoins = dir.note == Note::kRejoins;
+  const bool had_entries = has_applied || (dir.note != Note::kNone && !rejoins);
+  if (dir.log == Log::kPresent) return {facts.obeys_force_flag ? kWriteFailover : kReady};
+  if (dir.log == Log::kEmpty) return {had_entries ? kReady : kJoinOrFound};
+  if (dir.log == Log::kLost || had_entries) return {kReportLostLog};
+  if (rejoins && facts.obeys_force_flag && dir.noted.new_id != 0) {
+    return {kRefuse, NothingToForce(dir.noted.new_id)};
+  }
+  if (SeeksCluster(config, dir)) return {kJoinOrFound};
+  if (dir.has_sought_cluster && LacksInitialFlags(config)) return {kRefuse, UnfinishedJoin(config)};
+  return {kReady};
+}
+
 }  // namespace
+
+StartCase ChooseCase(const Config& config, const DirectoryState& dir) {
+  if (dir.log != DirectoryState::Log::kNone) return StartCase::kRestart;
+  const bool joins = config.initial_cluster_state == "existing";
+  return joins ? StartCase::kJoinCluster : StartCase::kNewCluster;
+}
 
 bool SeeksCluster(const Config& config, const DirectoryState& dir) {
   if (dir.log != DirectoryState::Log::kNone) return dir.log == DirectoryState::Log::kEmpty;
@@ -142,59 +206,12 @@ bool IsRivalHistory(const DirectoryState& dir, const SurveyedPeer& peer) {
 }
 
 StartStep DecideStart(const Config& config, const StartFacts& facts) {
-  using enum StartAction;
-  using Layout = DirectoryState::Layout;
-  using Log = DirectoryState::Log;
-  using Note = DirectoryState::Note;
-  const DirectoryState& dir = facts.directory;
-  const bool forces = facts.obeys_force_flag;
-
-  // Is it a directory of etcdd?
-  if (dir.layout == Layout::kUnusable) return {kRefuse, dir.problem};
-  if (dir.layout == Layout::kWalOnly) return {kResumeRepair, dir.problem};
-  if (dir.layout == Layout::kVersionLost) return {kRepairVersion};
-  if (dir.layout == Layout::kEtcd) return {kTakeOver};
-  if (dir.layout == Layout::kEmpty || !dir.is_locked) return {kLock};
-  if (dir.layout == Layout::kHalfFounded) return {kDropHalfFounded};
-
-  // Is a repair or a failover unfinished? Forcing uses what is left of a corrupt WAL.
-  if (dir.note == Note::kOfOtherMember) return {kDropNote};
-  if (dir.note == Note::kSettingAside) return {kResumeRepair, RemovalError(dir.noted.found)};
-  if (dir.note == Note::kDeleting) return {kResumeRepair, absl::DataLossError(dir.noted.found)};
-  if (dir.has_stale_failover) return {kDropFailoverRecord};
-  if (dir.failover.has_value()) return ContinueFailover(config, facts);
-  if (dir.note == Note::kLogFails && !forces) return {kResumeRepair, dir.problem};
-  if (dir.note == Note::kRemoved && !forces) {
-    return {kResumeRepair, RemovalError(dir.noted.found)};
-  }
-
-  // Is the data left over, or the flag?
-  if (dir.log == Log::kPresent && dir.HasOneVoter() && config.initial_cluster.size() > 1 &&
-      (config.IsAuto() || !forces)) {
-    const auto step =
-        config.IsAuto() ? DecideClusterOfOne(config, facts) : DecideBesideRival(config, facts);
-    if (step.has_value()) return *step;
-  }
-  if (forces) {
-    if (const auto step = DecideForceFlag(config, facts)) return *step;
-  }
-
-  // Is it a new member?
-  if (!facts.has_applied.has_value()) return {kOpenDatabase};
-  const bool rejoins = dir.note == Note::kRejoins;
-  const bool had_entries = *facts.has_applied || (dir.note != Note::kNone && !rejoins);
-  if (dir.log == Log::kLost || (dir.log == Log::kNone && had_entries)) return {kReportLostLog};
-  if (dir.log == Log::kEmpty && !had_entries) return {kJoinOrFound};
-  if (dir.log == Log::kNone) {
-    if (rejoins && forces && dir.noted.new_id != 0)
-      return {kRefuse, NothingToForce(dir.noted.new_id)};
-    if (SeeksCluster(config, dir)) return {kJoinOrFound};
-    if (dir.has_sought_cluster && LacksInitialFlags(config))
-      return {kRefuse, UnfinishedJoin(config)};
-    return {kStartAsListed};
-  }
-
-  return {forces && dir.log == Log::kPresent ? kWriteFailover : kRestart};
+  if (auto step = DecideLayout(facts.directory)) return *step;
+  if (auto step = DecideUnfinished(config, facts)) return *step;
+  if (auto step = DecideLeftover(config, facts)) return *step;
+  if (auto step = DecideForceFlag(config, facts)) return *step;
+  if (!facts.has_applied.has_value()) return {StartAction::kOpenDatabase};
+  return DecideByLog(config, facts, *facts.has_applied);
 }
 
 absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const Survey& peers,

@@ -1,7 +1,7 @@
 #pragma once
 
-// Decides what a start does. MemberStart reads the directory, calls DecideStart, and acts. An
-// action that changes files or gathers a fact leads to another call.
+// Decides what a start does. MemberStart reads the directory, calls DecideStart, and takes that
+// step, until it is ready for one of the three cases.
 //
 // Values and pure functions.
 
@@ -17,6 +17,15 @@
 
 namespace etcdd::server {
 
+// The three ways in which a member starts, as in etcd.
+enum class StartCase : uint8_t {
+  kNewCluster,   // no WAL, and --initial-cluster-state is `new`
+  kJoinCluster,  // no WAL, and --initial-cluster-state is `existing`
+  kRestart,      // a WAL exists
+};
+
+StartCase ChooseCase(const Config& config, const DirectoryState& dir);
+
 // The input of DecideStart. A field is nullopt until an action has gathered it.
 struct StartFacts {
   DirectoryState directory;
@@ -29,31 +38,33 @@ struct StartFacts {
   std::optional<bool> has_applied;
 };
 
+// What is done before the three cases.
 enum class StartAction : uint8_t {
-  // Another decision follows these.
-  kDropHalfFounded,  // deletes the files of an interrupted founding or restore
-  kRepairVersion,    // rewrites etcdd.version
-  kTakeOver,         // converts etcd's data with --take-over-etcd-data, and refuses without
-  kLock,             // also creates the directory
-  kDropNote,         // removes a damage note that is about another member
-  kDropFailoverRecord,
-  kSetAsideUnused,
-  kAskPeers,
-  kWait,         // waits, and asks the peers again
-  kIgnoreForce,  // goes on as without --force-new-cluster
-  kPlanFailover,
+  // For every start.
+  kLock,  // also creates the directory
   kOpenDatabase,
+  kRefuse,
+  // For etcd's data: converts it with --take-over-etcd-data, and refuses without.
+  kTakeOver,
+  // For a repair.
+  kRepairVersion,  // rewrites etcdd.version
+  kDropNote,       // removes a damage note that is about another member
+  kResumeRepair,   // ends the run
+  kReportLostLog,  // ends the run
+  // For a failover.
+  kPlanFailover,
+  kIgnoreForce,  // goes on as without --force-new-cluster
   kWriteFailover,
   kClaimFailover,
-  // These end the run without a server.
-  kRefuse,
-  kResumeRepair,
-  kReportLostLog,  // a repair follows
-  // These make a new WAL.
-  kJoinOrFound,    // joining::NextStep decides by the peers and the archive
-  kStartAsListed,  // `new` or `existing`, as in etcd
-  // This uses the WAL that is there.
-  kRestart,  // refused if the files are a copy of another member's
+  kDropFailoverRecord,
+  // For `auto`, and for data that may be left over.
+  kDropHalfFounded,  // deletes the files of an interrupted founding or restore
+  kSetAsideUnused,
+  kAskPeers,
+  kWait,  // waits, and asks the peers again
+  // The last step says who chooses the case.
+  kJoinOrFound,  // joining::NextStep, by the peers and the archive
+  kReady,        // ChooseCase
 };
 
 struct StartStep {

@@ -63,7 +63,7 @@ class StartDecisionTest : public ::testing::Test {
   std::string BrokenFailover(StartAction action) const {
     if (dir_.failover.has_value()) {
       const Stage stage = dir_.failover->stage;
-      if (action == kRestart && stage != Stage::kClaimed) return "it serves before its claim";
+      if (action == kReady && stage != Stage::kClaimed) return "it serves before its claim";
       if (action == kClaimFailover && stage != Stage::kWritten) return "it claims unfinished files";
       return action == kWriteFailover && stage != Stage::kPrepared ? "it forces twice" : "";
     }
@@ -107,8 +107,10 @@ class StartDecisionTest : public ::testing::Test {
     const auto peers_are = [this](Kind kind) {
       return config_.IsAuto() && facts_.peers && facts_.peers->front().kind == kind;
     };
-    const bool is_new = action == kJoinOrFound || action == kStartAsListed;
-    const bool uses_log = action == kWriteFailover || action == kRestart;
+    const bool restarts = action == kReady && ChooseCase(config_, dir_) == StartCase::kRestart;
+    const bool starts_as_listed = action == kReady && !restarts;
+    const bool is_new = action == kJoinOrFound || starts_as_listed;
+    const bool uses_log = action == kWriteFailover || restarts;
     const bool opens = is_new || uses_log || action == kOpenDatabase;
     const bool deletes =
         action == kDropHalfFounded || action == kDropNote || action == kSetAsideUnused;
@@ -123,12 +125,12 @@ class StartDecisionTest : public ::testing::Test {
     if (opens && is_leftover) return "it opens leftover data";
     if (action == kDropHalfFounded && dir_.layout != Layout::kHalfFounded) return "it deletes data";
     if (action == kDropNote && dir_.note != Note::kOfOtherMember) return "it forgets a repair";
-    if (action == kRestart && dir_.note == Note::kRemoved && !dir_.failover &&
+    if (restarts && dir_.note == Note::kRemoved && !dir_.failover &&
         !facts_.obeys_force_flag) {
       return "it serves after its removal";
     }
     if (is_new && had_data) return "it starts empty in place of data";
-    if (action == kStartAsListed && config_.IsAuto()) return "it founds without its peers";
+    if (starts_as_listed && config_.IsAuto()) return "it founds without its peers";
     if (uses_log && (dir_.log == Log::kNone || dir_.log == Log::kLost)) return "it has no WAL";
     if (action == kSetAsideUnused && dir_.members.has_writes) return "it sets data aside";
     if (action == kWait && !is_leftover && !dir_.failover) return "a restart waits";
@@ -149,18 +151,27 @@ TEST_F(StartDecisionTest, AllCombinationsKeepTheInvariants) {
   for (int number = 0; SetCombination(number); ++number) {
     ASSERT_EQ(Broken(*seen.insert(Next()).first), "") << "combination " << number;
   }
-  EXPECT_EQ(seen.size(), static_cast<size_t>(kRestart) + 1);
+  EXPECT_EQ(seen.size(), static_cast<size_t>(kReady) + 1);
+}
+
+TEST_F(StartDecisionTest, TheFlagChoosesTheCaseOnlyWithoutAWal) {
+  config_.initial_cluster_state = "existing";
+  EXPECT_EQ(ChooseCase(config_, dir_), StartCase::kRestart);
+  dir_.log = Log::kNone;
+  EXPECT_EQ(ChooseCase(config_, dir_), StartCase::kJoinCluster);
+  config_.initial_cluster_state = "new";
+  EXPECT_EQ(ChooseCase(config_, dir_), StartCase::kNewCluster);
 }
 
 TEST_F(StartDecisionTest, OneAddressStopsOnlyDataFromOtherSettings) {
   SetAlone(true);
   dir_.members.removed_ids = {9};
   SurveyedPeer& peer = Answers(0, Kind::kOtherCluster);
-  EXPECT_EQ(Next(), kRestart);
+  EXPECT_EQ(Next(), kReady);
   dir_.members.own_urls = {"http://localhost:2380"};
   EXPECT_EQ(Next(), kWait);
   peer.members[0].name = "stranger";
-  EXPECT_EQ(Next(), kRestart);
+  EXPECT_EQ(Next(), kReady);
 }
 
 TEST_F(StartDecisionTest, AClusterThatDoesNotListTheMemberDoesNotStopIt) {
@@ -168,7 +179,7 @@ TEST_F(StartDecisionTest, AClusterThatDoesNotListTheMemberDoesNotStopIt) {
   dir_.members.removed_ids = {9};
   Answers(0, Kind::kOtherCluster).members.pop_back();
   Answers(1, Kind::kOtherCluster).members.pop_back();
-  EXPECT_EQ(Next(), kRestart);
+  EXPECT_EQ(Next(), kReady);
 }
 
 TEST_F(StartDecisionTest, AnAddedMachineThatRanAloneWaitsEvenWithALearner) {
@@ -176,7 +187,7 @@ TEST_F(StartDecisionTest, AnAddedMachineThatRanAloneWaitsEvenWithALearner) {
   dir_.members.others.resize(1);
   dir_.members.own_urls = {"http://localhost:2380"};
   Answers(0, Kind::kOtherCluster).members.pop_back();
-  EXPECT_EQ(Next(), kRestart);
+  EXPECT_EQ(Next(), kReady);
   Answers(1, Kind::kOtherCluster).members.pop_back();
   EXPECT_EQ(Next(), kWait);
 }
@@ -185,7 +196,7 @@ TEST_F(StartDecisionTest, ARequestToRestoreStopsOnlyDataFromOtherSettings) {
   SetAlone(true);
   dir_.members.removed_ids = {9};
   config_.backup.restores_if_empty = true;
-  EXPECT_EQ(Next(), kRestart);
+  EXPECT_EQ(Next(), kReady);
   dir_.members.own_urls = {"http://localhost:2380"};
   EXPECT_EQ(Next(), kWait);
 }
@@ -193,7 +204,7 @@ TEST_F(StartDecisionTest, ARequestToRestoreStopsOnlyDataFromOtherSettings) {
 TEST_F(StartDecisionTest, AClusterOfOneWithDataGrowsOnlyBesideEmptyPeers) {
   SetAlone(true);
   Answers(0, Kind::kWithoutLog);
-  EXPECT_EQ(Next(), kRestart);
+  EXPECT_EQ(Next(), kReady);
   SurveyedPeer& peer = Answers(1, Kind::kOtherCluster);
   peer.members.pop_back();
   EXPECT_EQ(Next(), kWait);
@@ -207,7 +218,7 @@ TEST_F(StartDecisionTest, AClusterOfOneIgnoresAnUnusedOneAndWaitsForAPausedPeer)
   SurveyedPeer& peer = Answers(0, Kind::kOtherCluster);
   peer.members.pop_back();
   peer.data = membership::DataStatus::kUnused;
-  EXPECT_EQ(Next(), kRestart);
+  EXPECT_EQ(Next(), kReady);
   facts_.peers->back().is_undecided = true;
   EXPECT_EQ(Next(), kWait);
 }
@@ -219,7 +230,7 @@ TEST_F(StartDecisionTest, AClusterOfOneFromOtherSettingsWaitsOrStepsAside) {
   dir_.members.has_writes = false;
   EXPECT_EQ(Next(), kSetAsideUnused);
   config_.initial_cluster.resize(1);
-  EXPECT_EQ(Next(), kRestart);
+  EXPECT_EQ(Next(), kReady);
 }
 
 }  // namespace

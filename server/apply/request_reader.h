@@ -1,7 +1,7 @@
 #pragma once
 
-// The one parser of requests in the log. Apply carries out what it reads, and stops at what it does
-// not read; so nothing is proposed that has not passed it.
+// The only parser of requests in the raft log. A member stops at an entry that it cannot parse, so
+// every request must pass this parser before it is proposed.
 //
 // Free functions; thread-safe.
 
@@ -38,23 +38,23 @@ struct ParsedRequest {
 std::optional<ParsedRequest> ReadRequest(RequestKind kind, std::string_view body,
                                          bool of_old_etcd = false);
 
-// No member validates such a request, and the store takes none.
+// Whether a Put, DeleteRange or Txn has an empty key. Apply refuses it: the store takes none.
 bool HasEmptyKey(RequestKind kind, const ParsedRequest& request);
 
 struct LogBody {
   std::optional<std::string> rewritten;  // nullopt: the body goes into the log as it is
   int depth = 0;                         // as proto::kDepthMax counts it
 };
-// What is to be proposed for `body`: bytes that mean what the member has validated, to ReadRequest
-// and to all other programs. etcd up to 3.6 ends at a field of the wrong wire type, and takes the
-// last of two messages where others merge them; etcd 3.7 ends at text that is not UTF-8. Error:
+// Returns the bytes to propose for `body`, so that ReadRequest and etcd parse the request that this
+// member validated. etcd up to 3.6 crashes on a field of the wrong wire type, and takes the last of
+// two messages where others merge them; etcd 3.7 crashes on text that is not UTF-8. Error:
 // InvalidArgument.
 absl::StatusOr<LogBody> BodyForLog(RequestKind kind, std::string_view body);
 
 // Why a member stops at the entry with this index and term. It is neither a client's error nor
 // damage of the member's files: a copy from another member would not help.
 absl::Status UnreadableEntry(uint64_t index, uint64_t term, std::string_view what);
-// Such a `what`, for a request that ReadRequest does not read.
+// The `what` of UnreadableEntry for a request that ReadRequest cannot parse.
 std::string UnreadableRequestText(RequestKind kind);
 
 }  // namespace etcdd::apply

@@ -32,8 +32,8 @@ class ByteStream {
 
   // Waits until a connect that is under way has come to its end.
   absl::Status FinishConnect(absl::Duration deadline);
-  // As a client of the server `host`, a name or an IP address. Unavailable when the two sides do
-  // not come to terms. The stream may outlive `tls`.
+  // As a client of the server `host`, a name or an IP address. Unavailable when the TLS handshake
+  // fails. The stream may outlive `tls`.
   absl::Status Handshake(net::TlsClientContext& tls, const std::string& host,
                          absl::Duration deadline);
 

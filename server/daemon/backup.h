@@ -61,7 +61,7 @@ class DaemonBackup {
 
   // Begins a dry run of the recovery.
   void CheckAgain();
-  // Nothing: backups are off.
+  // nullopt: backups are off.
   std::optional<archive::Status> status() const;
 
  private:

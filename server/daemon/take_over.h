@@ -15,9 +15,9 @@
 
 namespace etcdd::server {
 
-// Converts it if `config` says so or it was just restored from a backup; otherwise it stays etcd's.
-// The other members are asked first, so that etcd can start on it after a refusal. Returns the etcd
-// by whose rules they live; nullopt: etcdd's own. Cancelled: the process was asked to stop.
+// Converts the directory if `config` says so or it was just restored from a backup. Asks the peers
+// first, so that etcd can still start on it if this fails. Returns the etcd release that this
+// member must emulate; nullopt: none. Cancelled: the process was asked to stop.
 absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
     Host& host, const Config& config, const BackendOpener& open_backend, ProbeServer* probes);
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// The JSON text of a long reply, made piece by piece from its records where they lie. No more than
+// The JSON text of a long reply, made piece by piece without copying the whole reply. No more than
 // one field is decoded at a time, so the memory does not grow with the reply.
 //
 // Not thread-safe; may be handed from thread to thread.

@@ -1,7 +1,7 @@
 #pragma once
 
-// The questions of the only voter of a cluster at its start, if its settings list other members.
-// start_decision.h decides from the answers whether it may serve.
+// Asks the peers which cluster they are in, when a member starts as the only voter but its settings
+// list other members. start_decision.h decides from the answers whether it may serve.
 //
 // Blocks. Returns Cancelled if the process is asked to stop.
 
@@ -15,9 +15,9 @@
 
 namespace etcdd::server {
 
-// A peer that has shown another cluster in `earlier` keeps that answer while it is silent: it may
-// only be restarting. The exception is for a member that `was_serving` until such a peer appeared.
-// To stop that peer is then the operator's choice.
+// A silent peer that reported another cluster in `earlier` keeps that answer: it may be restarting.
+// The answer is dropped only if this member `was_serving`, the peer's port is closed, and the peer
+// was alone or had no writes. An operator has then stopped a stray member.
 absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const DirectoryState& dir,
                                      const std::optional<Survey>& earlier, bool was_serving);
 

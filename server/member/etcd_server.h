@@ -2,7 +2,7 @@
 
 // EtcdServer builds the components of one member (components.h) in etcd_server.cc. In
 // etcd_server_run.cc it starts and stops them, and passes events between them. Only code that wires
-// them to services, pages or the process includes this header; the rest uses local_member.h.
+// them to services, HTTP endpoints or the process includes this header; others use local_member.h.
 //
 //   auto server = EtcdServer::Create(parts, options, std::move(bootstrapped));   // blocks: restore
 //   (*server)->SetNetwork(transport, peer_client);              // a member of a cluster

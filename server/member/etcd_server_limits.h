@@ -8,11 +8,11 @@
 
 namespace etcdd::server {
 
-// A proposal is refused with `too many requests` while so many committed entries wait for apply
-// (SRV-022), beside as many as this member's clients wait for.
+// A proposal is refused with `too many requests` while more committed entries than this wait for
+// apply (SRV-022). The number of this member's waiting requests is added to the limit.
 inline constexpr uint64_t kUnappliedEntriesMax = 5000;
-// Requests waiting for consensus are refused above so many shares of what requests may take.
-// Clients wait at a single one already (net/input_throttle.h).
+// A proposal is refused while waiting ones hold this many shares; a share is `requests_bytes_max`.
+// Clients are throttled at one share already (net/input_throttle.h).
 inline constexpr uint64_t kWaitingProposalShares = 2;
 // A request up to this size may use one more share, so that large ones cannot lock it out.
 inline constexpr size_t kSmallProposalBytesMax = 1024;

@@ -72,8 +72,8 @@ struct EtcdServerOptions {
   // While authentication is on, members are listed and leases kept alive for everybody, as in etcd
   // 3.4 (AUTH-035, AUTH-062).
   bool allow_etcd34_clients = false;
-  // The etcd by whose rules the cluster lived when this member joined it, unless they were its own:
-  // the log holds only what members of that etcd know (membership/etcd_release.h).
+  // The etcd release that the cluster ran or emulated when this member joined it; nullopt: none.
+  // The log then holds only entries that this release understands (membership/etcd_release.h).
   std::optional<membership::Release> joined_release = std::nullopt;
   // The last entry that etcd wrote into this member's log before a take-over; 0: none.
   uint64_t etcd_log_end = 0;

@@ -28,7 +28,7 @@ struct LeaseInfo {
   int64_t granted_ttl_seconds = 0;
   std::string key_fields;  // as they are in the reply: a lease may have very many keys
 
-  // About what `key_fields` takes for so many keys of this length together.
+  // Estimates the size of `key_fields` for `keys` keys whose lengths add up to `key_bytes`.
   static uint64_t BytesOf(uint64_t keys, uint64_t key_bytes);
   // Makes room for so many bytes of keys, and for the rest of a reply.
   void Reserve(uint64_t bytes);

@@ -1,8 +1,8 @@
 #pragma once
 
-// The member that runs in this process, as services and pages see it: its replicated state, its
-// role in raft, and linearizable reads. It leads to no class that serves requests; each service
-// gets the ones that it uses (rpc/services.h).
+// The member that runs in this process, as gRPC services and HTTP endpoints see it: its replicated
+// state, its role in raft, and linearizable reads. It has no accessors for the classes that serve
+// requests; each service gets the ones that it uses (rpc/services.h).
 //
 // Confined to the loop.
 
@@ -23,7 +23,7 @@ class LocalMember : public MemberCore {
   const base::Clock& clock() const { return *own_.host.clock; }
   base::Strand& strand() const { return *own_.host.strand; }
   ServerMetrics& metrics() const { return *own_.metrics; }
-  Top& top() const { return *own_.top; }
+  Top& top() const { return *own_.top; }  // load statistics for `etcddutl top`
   base::ClientMemory* client_memory() const { return own_.host.clients; }
   MemoryAccounting& memory() const { return *own_.memory; }
   Proposals& proposals() const { return *own_.proposals; }
@@ -63,7 +63,7 @@ class LocalMember : public MemberCore {
   Leadership& leadership() const { return *own_.leadership; }
   uint64_t leader() const { return own_.leadership->leader(); }
   bool has_leader() const final { return leader() != raft::kNoNode; }
-  // It has one, or will have one in a moment: an election has begun while it had one.
+  // It has a leader, or lost one to a later term or an exit less than an election timeout ago.
   bool expects_leader() const { return own_.leadership->ExpectsLeader(); }
   bool is_leader() const final { return own_.raft->node().state() == raft::StateType::kLeader; }
   bool is_learner() const { return own_.raft->node().IsLearner(); }

@@ -7,7 +7,7 @@
 
 namespace etcdd::server {
 
-// Those of the affinity, as far as the CPU quota keeps them busy; 1 at least. Found out once.
+// The number of CPUs in the affinity mask, capped by the cgroup CPU quota; at least 1. Cached.
 int UsableProcessors();
 
 // From here on the allocator's arenas, and libraries that ask for the number of processors, go by

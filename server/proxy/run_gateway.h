@@ -1,6 +1,6 @@
 #pragma once
 
-// `etcd gateway start` from its options to the end of the process.
+// Runs `etcd gateway start` until the process ends.
 
 #include <string>
 #include <vector>

@@ -1,6 +1,6 @@
 #pragma once
 
-// `etcd grpc-proxy start` from its options to the end of the process.
+// Runs `etcd grpc-proxy start` until the process ends.
 
 #include <cstdint>
 #include <string>
@@ -15,7 +15,7 @@ namespace etcdd::proxy {
 struct GrpcProxyCommand {
   // --- towards clients
   std::string listen_address;   // "host:port"
-  std::string metrics_address;  // URL of a second listener, for pages alone; may be empty
+  std::string metrics_address;  // URL of a second listener, for HTTP endpoints only; may be empty
   std::string cert_file;
   std::string key_file;
   std::string trusted_ca_file;  // clients must show a certificate signed by one of these

@@ -43,9 +43,9 @@ struct ClusterFacts {
 };
 
 struct NextStep {
-  bool may_go_on = false;   // false: something must be put right first
-  bool can_finish = false;  // all run etcdd, and the cluster still lives by an older etcd's rules
-  std::string text;         // for the operator
+  bool may_go_on = false;           // false: something must be put right first
+  bool can_finish = false;          // all run etcdd, and the cluster still emulates an older etcd
+  std::string text;                 // for the operator
   std::string finish_warning = "";  // what cannot be undone, where can_finish
   std::optional<membership::Member> to_change = std::nullopt;  // the next take-over
   bool may_pass = false;  // the doubt can end without the operator

@@ -1,7 +1,7 @@
 #pragma once
 
-// Makes the plan of an undo from the cluster's history, or from its archive when the history does
-// not have the moment. Blocks.
+// Makes the plan of an undo. It reads the state at the recovery target from the cluster's history,
+// or from the archive if the history does not have that state. Blocks.
 
 #include <cstdint>
 #include <optional>
@@ -16,12 +16,12 @@ namespace etcdd::undo {
 
 struct Comparison {
   Plan plan;
-  int64_t revision;      // of the moment
-  std::string timeline;  // in which that was read; empty: the history
+  int64_t revision;      // of the recovery target
+  std::string timeline;  // from which the target was read; empty: from the running cluster
   std::optional<int64_t> branch_revision = std::nullopt;  // as in PlanOptions
 };
 
-// For a namespace the moment is the last one before its deletion began.
+// For a namespace the target is the last revision before its deletion began.
 // Without --timeline, it takes only the timeline that the cluster is writing.
 absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster);
 

@@ -1,7 +1,7 @@
 #pragma once
 
-// Shows what differs under a prefix, or in a Kubernetes namespace, between a moment and now, and
-// puts it back. Blocks.
+// Shows which keys under a prefix, or in a Kubernetes namespace, have changed since a recovery
+// target, and restores them. Blocks.
 
 #include <string>
 

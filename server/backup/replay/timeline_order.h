@@ -14,7 +14,7 @@
 
 namespace etcdd::replay {
 
-// Those of `timelines` than which no other is newer.
+// Returns each timeline that has no newer one in `timelines`.
 Timelines NewestTimelines(const Timelines& timelines);
 
 int64_t HighestRevision(const archive::Catalog& catalog);

@@ -14,7 +14,7 @@ namespace etcdd::base {
 // Empty when there is no such file.
 std::string ReadKernelFile(FileSystem& fs, const std::string& path);
 
-// The number behind `name` in lines such as "MemTotal:  123 kB" or "limit 123"; 0: none.
+// The number after `name` in lines such as "MemTotal:  123 kB" or "limit 123"; 0: none.
 uint64_t NumberBehind(std::string_view name, const std::string& text);
 
 // Field `number` of the text of /proc/PID/stat, as proc(5) counts them; empty when it is absent.

@@ -6,8 +6,8 @@
 //   /console/settings.json   what the page may do
 //   /console/api/PATH        the route PATH of the JSON gateway, if the page needs it
 //
-// It grants nothing: a call reaches the dispatcher with the caller's own token. It keeps other
-// pages out, whatever --cors and --host-whitelist allow them elsewhere.
+// It grants nothing: a call reaches the dispatcher with the caller's own token. It refuses other
+// origins, whatever --cors and --host-whitelist allow them elsewhere.
 //
 // Confined to the loop.
 

@@ -1,10 +1,10 @@
 #pragma once
 
-// What etcdd adds to the raft entry that removes a member.
+// The context field that etcdd sets in the raft entry that removes a member.
 
 namespace etcdd::server {
 
-// That of an operator's removal under `auto`. Older releases do not read it either.
+// Marks an operator's removal under `auto`: the member may not rejoin. Older releases ignore it.
 inline constexpr char kRemovalKeepsOut[] = R"({"etcddKeepOut":true})";
 
 }  // namespace etcdd::server

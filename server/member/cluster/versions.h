@@ -53,7 +53,7 @@ class Versions {
     return membership::NamedRelease(*parts_.cluster, joined_);
   }
 
-  // The version by whose rules the log is written.
+  // The oldest etcd version that must understand a new log entry.
   membership::Version level() const { return membership::WrittenLevel(*parts_.cluster, joined_); }
   // Whether a member ran etcd when it last answered. Members learn this at different times, so it
   // must not decide what an entry does.
@@ -82,9 +82,9 @@ class Versions {
   // FailedPrecondition: a member runs etcd.
   void EnableDowngrade(std::string target, DowngradeDone done);
   void CancelDowngrade(DowngradeDone done);
-  // The cluster lives by an older etcd's rules no more, and takes etcdd's own version; from there
-  // only a downgrade leads back. kNotLeader: the leader alone does it. FailedPrecondition: a member
-  // runs etcd, or does not say what it runs.
+  // Stops emulating an older etcd, and raises the cluster to etcdd's own version; only a downgrade
+  // reverts that. kNotLeader: this member is not the leader. FailedPrecondition: a member runs
+  // etcd, or does not say what it runs.
   void LeaveOldLevel(Done done);
 
  private:

@@ -27,7 +27,7 @@ namespace etcdd::server {
 
 // The window, in revocations. It stays well below kUnappliedEntriesMax, where writes are refused.
 inline constexpr uint64_t kRevocationsInFlightMax = 1024;
-// To delete so many keys takes about as long as a revocation, and counts as one more.
+// Deleting this many keys takes about as long as a revocation, and counts as one in the window.
 inline constexpr uint64_t kKeysPerRevocation = 4;
 // So many are proposed before other requests have a turn.
 inline constexpr uint64_t kRevocationsPerTurnMax = 256;

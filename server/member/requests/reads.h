@@ -130,7 +130,7 @@ class Reads {
 
   const Parts parts_;
   const apply::Identity identity_;
-  // Reads may take so much more of the strand's time before other requests get a turn.
+  // Nanoseconds that reads may still run on the strand before they yield to other requests.
   int64_t strand_time_left_ = mvcc::ReadBudget::kTurnNanoseconds;
   bool refill_posted_ = false;
   base::Lifetime lifetime_;

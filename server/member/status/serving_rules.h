@@ -27,7 +27,7 @@ enum class Obstacle : uint8_t {
   kNone
 };
 
-// Whether a write or a linearizable read can end at a member with this first obstacle.
+// Whether a member with this first obstacle can complete a write or a linearizable read.
 constexpr bool FollowsCluster(Obstacle first) { return first > Obstacle::kBehind; }
 
 // The defaults describe a healthy follower.

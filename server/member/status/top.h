@@ -28,7 +28,7 @@ namespace etcdd::server {
 inline constexpr char kTopPath[] = "/etcdd/top";
 // Questions that wait for other members, at one time.
 inline constexpr size_t kTopQuestionsMax = 8;
-// One look for watchers that are behind visits so many at most.
+// The most watchers that one search for lagging watchers visits.
 inline constexpr size_t kWatchersVisitedMax = 100'000;
 
 class Top {

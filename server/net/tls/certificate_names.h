@@ -23,7 +23,7 @@ namespace etcdd::net {
 // The user's name that a member would find in it; empty: none, or the certificate is malformed.
 std::string CommonName(const X509* certificate);
 
-// Those of the SAN, as text.
+// The IP addresses among the subject alternative names, as text.
 std::vector<std::string> IpAddresses(const Certificate& certificate);
 
 // Why the certificate is not one for `host`, in Go's words; empty: it is.

@@ -29,7 +29,7 @@ struct Mailbox {
 // RFC 2821, 4.1.2.
 std::optional<Mailbox> ParseMailbox(absl::string_view text);
 
-// The host of `uri` with its port and brackets, empty if it has none. Nothing: `uri` is malformed.
+// The host of `uri` with its port and brackets, empty if it has none. nullopt: `uri` is malformed.
 std::optional<std::string> HostOfUri(absl::string_view uri);
 
 }  // namespace etcdd::net

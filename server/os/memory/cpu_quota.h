@@ -1,7 +1,6 @@
 #pragma once
 
-// How much processor time the control groups give this process (v1 and v2, groups above its own
-// included).
+// Finds the CPU quota of this process: the lowest of its cgroup and the parent cgroups (v1 and v2).
 //
 // Reads files below /proc and /sys when asked; a missing or odd one counts as no quota.
 
@@ -9,7 +8,7 @@
 
 namespace etcdd::server {
 
-// How many of `processors` the lowest quota keeps busy, rounded up.
+// The quota in CPUs, rounded up, and at most `processors`.
 int ProcessorsWithinQuota(int processors, base::FileSystem& fs);
 
 }  // namespace etcdd::server

@@ -1,7 +1,7 @@
 #pragma once
 
-// How much memory this process may use: what its control groups allow (v1 and v2, groups above its
-// own included), else a part of the machine's memory.
+// Finds how much memory this process may use: the lowest limit of its cgroup and the parent cgroups
+// (v1 and v2), but at most three quarters of the machine's memory.
 //
 // Reads files below /proc and /sys when asked; a missing or odd one counts as no limit.
 
@@ -20,14 +20,13 @@ struct MemoryLimit {
 };
 
 MemoryLimit FindMemoryLimit(base::FileSystem& fs);
-// What the control groups allow: the kernel ends processes that take more.
+// The cgroup limit alone. The kernel kills or throttles a process that takes more.
 MemoryLimit FindGroupLimit(base::FileSystem& fs);
 
-// Parses a size as systemd writes it: a whole number, and optionally K, M, G or T. 0: it is none.
+// Parses a size as systemd writes it: a whole number, and optionally K, M, G or T. 0: invalid.
 uint64_t ParseMemorySize(std::string_view text);
 
-// The part of the machine's memory that a member takes when nothing limits it: others live there
-// too.
+// The most that a member takes of the machine's memory by default. The rest is for other processes.
 constexpr uint64_t OwnPartOfMachine(uint64_t bytes) { return bytes / 4 * 3; }
 
 }  // namespace etcdd::server

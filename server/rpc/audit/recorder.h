@@ -2,12 +2,12 @@
 
 // Decides what gets a line in the audit log.
 //
-// Every member writes a line for each change that it applies, so the change is recorded whatever
-// becomes of its client and of the member that proposed it. Only that member knows the call. It
-// adds the method and the address, and it alone says `changed`.
+// Every member writes a line for each change that it applies, so the change is recorded even if its
+// client or the proposing member fails. Only the proposing member knows the call. Its line adds the
+// method and the client's address, and only its line sets the field `changed`.
 //
-// A call without such a line gets one with its answer. A call that was answered before its entry
-// came first waits for that entry, since a write that timed out may be applied later.
+// Other audited calls, such as reads and refusals, are logged when they are answered. A write that
+// failed before its entry was applied is logged later, since that entry may still be applied.
 //
 // Confined to the loop.
 
@@ -53,8 +53,8 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Observer
   // An entry that is not applied yet.
   struct Proposal {
     std::shared_ptr<rpc::Call> call;
-    uint64_t last_sweep = 0;  // that it outlasts
-    absl::Status answer;      // not OK: the call was answered so, and has no line
+    uint64_t last_sweep = 0;  // it is given up when `sweeps_` exceeds this
+    absl::Status answer;      // not OK: the client got this error, which is not logged yet
   };
 
   // rpc::Auditor
@@ -71,7 +71,7 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Observer
   bool CanFollow() const override { return queue_->CanFollow(); }
 
   void OnProposed(const auth::AuthInfo& who, server::ProposalId id);
-  // The proposal that this entry is, without a call if there is none.
+  // Removes and returns the proposal with this id. Its `call` is null if there is none.
   Proposal Take(server::ProposalId id);
   void GiveUp(server::ProposalId id);
   void SweepLater();
@@ -82,7 +82,7 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Observer
                      const absl::Status& status, Outcome outcome, int64_t revision);
   bool IsAnonymous(std::string_view user) const;
 
-  // False: an earlier run has recorded the entry.
+  // Advances `logged_` to `index`. Returns false if the entry is already recorded.
   bool MoveTo(uint64_t index);
   bool IsSurelyOwn(server::ProposalId id) const;
   void RecordWithoutCall(const Applied& applied);
@@ -95,7 +95,7 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Observer
   rpc::Authorizer* const authorizer_;
   Queue* const queue_;
   const std::vector<std::string> read_prefixes_;
-  // The last entry that was recorded. Nothing: an earlier run may have recorded the next one.
+  // The last entry that was recorded. nullopt: an earlier run may have recorded the next one.
   std::optional<uint64_t> logged_;
 
   absl::flat_hash_map<server::ProposalId, Proposal> proposals_;

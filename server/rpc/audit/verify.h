@@ -1,6 +1,6 @@
 #pragma once
 
-// Checks that files of an audit log hold one unbroken chain.
+// Checks that the lines in the files of an audit log form one unbroken hash chain.
 //
 // Calls block. Not thread-safe.
 
@@ -18,8 +18,8 @@ struct Verdict {
   uint64_t lines = 0;
   uint64_t first_seq = 0;  // above 1: earlier lines are not in these files
   Link last;
-  uint64_t dropped_lines = 0;
-  uint64_t omitted_lines = 0;  // of callers without a login
+  uint64_t dropped_lines = 0;  // never written, because the queue was full
+  uint64_t omitted_lines = 0;  // never written, because anonymous callers exceeded their limit
   uint64_t gaps = 0;           // runs of entries that the member could not record
   // Starts that follow no orderly stop. The last lines before them may be missing.
   uint64_t crashes = 0;
@@ -28,8 +28,8 @@ struct Verdict {
   bool has_wanted_hash = false;
 };
 
-// `paths`: oldest first. `wanted_hash` is looked for. DataLoss names the first line that breaks the
-// chain; other errors are the disk's.
+// `paths`: oldest first. `wanted_hash`: the hash of a line that the chain should contain. DataLoss
+// names the first line that breaks the chain; other errors are I/O errors.
 absl::StatusOr<Verdict> Verify(base::FileSystem& fs, const std::vector<std::string>& paths,
                                std::string_view wanted_hash = {});
 

@@ -46,7 +46,7 @@ struct LogEnd {
   void Follow(std::string_view lines);
 
   Link last;
-  // No entry up to this one needs a line, and no later one has one. Nothing: that is not known.
+  // No entry up to this one needs a line, and no later one has one. nullopt: that is not known.
   std::optional<uint64_t> index;
   int64_t revision = 0;  // of the store at that entry
 };

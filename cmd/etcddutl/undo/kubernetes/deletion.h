@@ -23,7 +23,7 @@ absl::StatusOr<int64_t> LastRevisionWithout(const std::string& name, Cluster& cl
 // To the newest one that has the namespace. NotFound: none has.
 absl::Status StepBackToNamespace(const std::string& name, Cluster& cluster, Past& then);
 // To the newest one without the deletionTimestamp. NotFound: the namespace is absent. An encrypted
-// namespace is an error, unless the user has chosen the moment.
+// namespace is an error, unless the user has chosen the revision or the time.
 absl::Status StepBackToActive(const std::string& name, bool is_chosen, Past& then);
 
 // The raft index of the newest request up to `last_index` to delete the namespace's key. It may

@@ -20,7 +20,7 @@ struct ObjectKey {
   std::string namespace_name;  // empty: cluster-scoped
   std::string name;
 };
-// Nothing: it is not below /registry/, or ends before the name.
+// nullopt: the key is not below /registry/, or ends before the name.
 std::optional<ObjectKey> ParseKey(std::string_view key);
 std::string KeyOf(std::string_view resource, std::string_view namespace_name,
                   std::string_view name);

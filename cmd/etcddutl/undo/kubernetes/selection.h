@@ -16,7 +16,7 @@ absl::StatusOr<std::vector<KeyRange>> RangesOfNamespace(const std::string& name,
 // Whether a key of those ranges belonged to the namespace. `then` may be null.
 bool WasOfNamespace(const std::string& name, const mvccpb::KeyValue* then);
 
-// Why a key that differs stays as it is; null: it does not. One of `then` and `now` may be null.
+// Why the undo skips a changed key; null: it restores the key. `then` or `now` may be null.
 // `is_of_namespace`: the undo is of a namespace, not of a prefix.
 const char* WhyLeftOut(const mvccpb::KeyValue* then, const mvccpb::KeyValue* now,
                        bool is_of_namespace);

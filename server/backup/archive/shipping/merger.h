@@ -24,7 +24,7 @@ namespace etcdd::archive {
 class Merger {
  public:
   struct Limits {
-    size_t files = 0;         // so many of one level become one
+    size_t files = 0;         // this many files of one level are merged into one
     uint64_t file_bytes = 0;  // unpacked
     absl::Duration grace;     // from the first sight of a merged file to the deletion of its parts
   };

@@ -8,7 +8,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 FILES = ("CMakeLists.txt", "packaging/helm/etcdd/Chart.yaml", "README.md", "docker/README.md",
-         "docs/*.md", "docs/reference/*.md")
+         "docs/*.md", "docs/reference/*.md", "docs/spec/*.md")
 # After these, a version means the current one. Elsewhere it states a fact about that release.
 BEFORE_VERSION = r"etcdd VERSION |[Vv]ersion: |etcdd(?:-v|[-:._])|\btag(?:=|: )"
 UNRELEASED = "\n## Unreleased\n"

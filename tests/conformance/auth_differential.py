@@ -5,7 +5,7 @@
 
 All seeds use the same two members, and leave them without users, roles, keys and leases. Requests
 come from root, from users with rights and without, from nobody, and with tokens that have ended.
-What 3.4.23 is known not to check (docs/reference/behaviour.md section 5) is only asked by those who
+What 3.4.23 is known not to check (docs/spec/behaviour.md section 5) is only asked by those who
 may. The auth revision, which 3.4.23 does not tell, is held against a count of our own (AUTH-005).
 """
 

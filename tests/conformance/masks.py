@@ -1,7 +1,7 @@
 """Comparing two answers to the same request: etcd 3.4.23's and etcdd's, which speaks level 3.7.
 
 All that may differ is in MASKS, each with the number of the rule that allows it (rule numbers are
-those of docs/reference/behaviour.md: KV, WATCH, LEASE, MAINT, SRV). Every mask is as narrow as its
+those of docs/spec/behaviour.md: KV, WATCH, LEASE, MAINT, SRV). Every mask is as narrow as its
 rule: where 3.7 is known to answer otherwise than 3.4.23, the mask turns the old answer into the
 new one and the comparison then demands exactly that.
 """

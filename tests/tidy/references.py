@@ -1,4 +1,4 @@
-"""Rule numbers, pages and decisions that a text names must exist: the rules in docs/reference, bugs
+"""Rule numbers, pages and decisions that a text names must exist: the rules in docs/spec, bugs
 of raft libraries in tests/raft/rules.md, decisions in docs/architecture.md and docs/adr."""
 
 import posixpath
@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-BEHAVIOUR = "docs/reference/behaviour.md"
+BEHAVIOUR = "docs/spec/behaviour.md"
 RAFT_RULES = "tests/raft/rules.md"
 ARCHITECTURE = "docs/architecture.md"
 

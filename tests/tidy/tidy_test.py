@@ -236,7 +236,7 @@ class PythonImportsTest(unittest.TestCase):
 
 class ReferencesTest(unittest.TestCase):
     PAGES = [
-        Source("docs/reference/behaviour.md", "## 1. Keys\n\n- KV-001 One.\n- KV-003 Three.\n"),
+        Source("docs/spec/behaviour.md", "## 1. Keys\n\n- KV-001 One.\n- KV-003 Three.\n"),
         Source("docs/architecture.md", "| D6 | RocksDB |\n"),
         Source("docs/adr/0003-jemalloc.md", "# Why\n## Time, and memory\n"),
         Source("tests/raft/rules.md", "| R7 an old leader | test |\n"),
@@ -248,7 +248,7 @@ class ReferencesTest(unittest.TestCase):
 
     def test_what_exists(self):
         for text in ("KV-001, KV-003", "KV-001, 003", "SHA-256", "behaviour.md section 1",
-                     "docs/reference/behaviour.md", "architecture.md D6", "ADR 0003", "`adr/0003`",
+                     "docs/spec/behaviour.md", "architecture.md D6", "ADR 0003", "`adr/0003`",
                      "facts.tsv", "R7", "$work/rates.tsv", "https://a.b/c.md"):
             self.assertEqual(self.missing("raft/a.h", f"// {text}\n"), [], text)
 
@@ -269,10 +269,10 @@ class ReferencesTest(unittest.TestCase):
         self.assertEqual(self.missing("raft/a.h", '#include "absl/a.h"\n'), [])
 
     def test_links(self):
-        for link in ("reference/behaviour.md", "reference", "adr/0003-jemalloc.md#why",
+        for link in ("spec/behaviour.md", "spec", "adr/0003-jemalloc.md#why",
                      "adr/0003-jemalloc.md#time-and-memory", "https://a.b/c#d"):
             self.assertEqual(self.missing("docs/a.md", f"[x]({link})\n"), [], link)
-        for link in ("b.png", "../reference", "reference/b.txt#here", "#here",
+        for link in ("b.png", "../spec", "spec/b.txt#here", "#here",
                      "adr/0003-jemalloc.md#how"):
             self.assertEqual(self.missing("docs/a.md", f"[x]({link})\n"), [1], link)
 

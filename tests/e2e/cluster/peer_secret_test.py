@@ -215,7 +215,7 @@ class ClusterTest(SecretCase):
 
 class MemberTest(SecretCase):
     def test_no_route_answers_without_the_secret(self):
-        page = (_ROOT / "docs/reference/peer-protocol.md").read_text("utf-8")
+        page = (_ROOT / "docs/spec/peer-protocol.md").read_text("utf-8")
         routes = set(re.findall(r"^(?:\||#+) (GET|POST) (/\S+)", page, re.MULTILINE))
         routes |= {("POST", "/etcdd/image"), ("POST", "/etcdd/own-version"), ("GET", "/")}
         self.assertGreater(len(routes), 20)

@@ -20,7 +20,7 @@
 namespace etcdd::mvcc {
 
 using FeatureLevel = uint32_t;
-// The highest feature level that this release supports (docs/reference/feature-levels.md).
+// The highest feature level that this release supports (docs/spec/feature-levels.md).
 inline constexpr FeatureLevel kFeatureLevelMax = 3;
 
 // FailedPrecondition, with a text for the operator: `level` is above kFeatureLevelMax.

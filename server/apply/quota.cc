@@ -8,7 +8,7 @@
 namespace etcdd::apply {
 namespace {
 
-// From docs/reference/bbolt-format.md: an empty file has four pages, and an element's header has
+// From docs/spec/bbolt-format.md: an empty file has four pages, and an element's header has
 // 16 bytes. A revision adds its name of 17 bytes and the tags of its fields; a lease adds its id.
 constexpr uint64_t kEmptyDatabaseBytes = 16 << 10;
 constexpr uint64_t kBytesPerRevision = 16 + 17 + 3;

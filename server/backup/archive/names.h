@@ -1,6 +1,6 @@
 #pragma once
 
-// The files of an archive and their names (docs/reference/archive-format.md):
+// The files of an archive and their names (docs/spec/archive-format.md):
 //
 //   TIMELINE/GENERATION/{base,log,hash,proof,heartbeat,clock}/FILE
 //

@@ -1,6 +1,6 @@
 #pragma once
 
-// What a member does by itself while it serves: it gives up old history and compares its data with
+// What a member does by itself while it serves: it compacts old history and compares its data with
 // that of the others.
 //
 // Confined to the loop, or to its thread before Run.

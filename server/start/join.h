@@ -45,7 +45,7 @@ absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id,
 // or belong to another cluster.
 absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, PeerScope peers, SameUrls same);
 
-// A restart on what may be etcd's data: the etcd by whose rules `others` live. An error when one of
+// A restart on what may be etcd's data: the etcd release that `others` follow. An error when one of
 // them runs an etcd with which etcdd cannot be: what this member says in their log would end them
 // for good. Others that do not answer count as stopped; nullopt: none answers. `waiting` gets the
 // peer URLs of those that wait to learn the release themselves.

@@ -63,7 +63,7 @@ class HistorySamples {
 struct EarlyCompaction {
   int64_t revision = 0;
   MemberSize member;    // that needs it most
-  absl::Duration kept;  // at least so much history stays
+  absl::Duration kept;  // the least history that stays
 };
 
 // nullopt: no member nears its quota, or too little history is old enough.

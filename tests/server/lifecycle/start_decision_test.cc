@@ -125,8 +125,7 @@ class StartDecisionTest : public ::testing::Test {
     if (opens && is_leftover) return "it opens leftover data";
     if (action == kDropHalfFounded && dir_.layout != Layout::kHalfFounded) return "it deletes data";
     if (action == kDropNote && dir_.note != Note::kOfOtherMember) return "it forgets a repair";
-    if (restarts && dir_.note == Note::kRemoved && !dir_.failover &&
-        !facts_.obeys_force_flag) {
+    if (restarts && dir_.note == Note::kRemoved && !dir_.failover && !facts_.obeys_force_flag) {
       return "it serves after its removal";
     }
     if (is_new && had_data) return "it starts empty in place of data";

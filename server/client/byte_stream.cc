@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
@@ -44,7 +45,28 @@ absl::StatusOr<std::unique_ptr<ByteStream>> DialAddress(const addrinfo& address,
   return stream;
 }
 
+constexpr char kServerExpiredPayload[] = "etcdd/server-certificate-expired";
+constexpr char kClientExpiredPayload[] = "etcdd/client-certificate-expired";
+
+// Empties OpenSSL's error queue.
+absl::Status TlsError(const SSL& ssl, const net::TlsHandshakeFacts& facts) {
+  const int reason = ERR_GET_REASON(ERR_peek_error());
+  absl::Status error = absl::UnavailableError(net::HandshakeErrorText(facts.refusal));
+  if (SSL_get_verify_result(&ssl) == X509_V_ERR_CERT_HAS_EXPIRED && !facts.refusal.empty()) {
+    error.SetPayload(kServerExpiredPayload, absl::Cord());
+  } else if (reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED) {
+    error.SetPayload(kClientExpiredPayload, absl::Cord());
+  }
+  return error;
+}
+
 }  // namespace
+
+Expired ExpiredIn(const absl::Status& error) {
+  if (error.GetPayload(kServerExpiredPayload).has_value()) return Expired::kServerCertificate;
+  return error.GetPayload(kClientExpiredPayload).has_value() ? Expired::kClientCertificate
+                                                             : Expired::kNone;
+}
 
 absl::Status ByteStream::FinishConnect(absl::Duration deadline) {
   ETCDD_RETURN_IF_ERROR(Await(POLLOUT, deadline));
@@ -104,12 +126,12 @@ absl::StatusOr<size_t> ByteStream::RunTls(absl::FunctionRef<int()> operation,
     if (socket_.ended()) return absl::UnavailableError("TLS: the connection was closed");
     const bool broken = socket_.broken() != 0;
     if (broken && error == SSL_ERROR_SYSCALL) return SystemError("read", socket_.broken());
-    const std::string why = error == SSL_ERROR_SSL ? net::HandshakeErrorText(facts_.refusal) : "";
+    const absl::Status why = error == SSL_ERROR_SSL ? TlsError(*ssl_, facts_) : absl::OkStatus();
     // Also the alert that says why. After a write has failed, that of the server can still be read.
     if (!broken) ETCDD_RETURN_IF_ERROR(Flush(deadline));
     if (result > 0) return static_cast<size_t>(result);
     if (error == SSL_ERROR_ZERO_RETURN) return size_t{0};
-    if (error == SSL_ERROR_SSL) return absl::UnavailableError(why);
+    if (error == SSL_ERROR_SSL) return why;
     if (error != SSL_ERROR_WANT_READ) return absl::UnavailableError("TLS: broken connection");
     ETCDD_RETURN_IF_ERROR(Await(POLLIN, deadline));
   }

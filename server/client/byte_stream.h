@@ -25,6 +25,10 @@
 
 namespace etcdd::client {
 
+// Whose certificate has ended a TLS handshake, because it has expired or is not yet valid.
+enum class Expired : uint8_t { kNone, kServerCertificate, kClientCertificate };
+Expired ExpiredIn(const absl::Status& error);
+
 class ByteStream {
  public:
   // Takes over a non-blocking socket. `clock` must outlive the stream.

@@ -17,7 +17,10 @@ namespace etcdd::client {
 namespace {
 
 absl::Status AtEndpoint(const std::string& endpoint, const absl::Status& status) {
-  return absl::Status(status.code(), absl::StrCat(endpoint, ": ", status.message()));
+  absl::Status named(status.code(), absl::StrCat(endpoint, ": ", status.message()));
+  status.ForEachPayload(
+      [&named](absl::string_view url, const absl::Cord& value) { named.SetPayload(url, value); });
+  return named;
 }
 
 // A new login helps: the token has expired, users or roles have changed since it was signed, or

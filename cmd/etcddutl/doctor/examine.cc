@@ -17,6 +17,7 @@
 #include "cmd/etcddutl/migrate/migration_facts.h"
 #include "proto/rpc.grpc.pb.h"
 #include "server/base/status_macros.h"
+#include "server/client/byte_stream.h"
 #include "server/health/condition_texts.h"
 #include "server/health/diagnosis.h"
 #include "server/health/summary.h"
@@ -89,20 +90,18 @@ bool IsWaiting(const client::ClientOptions& options, const server::PeerReply& me
 
 // Says whose certificate has ended the handshake. Null: the error has another cause.
 const char* ExpiredCertificate(const absl::Status& error) {
-  if (absl::StrContains(error.message(), "expired or is not yet valid")) {
-    return "its certificate has expired or is not yet valid, by this machine's clock";
-  }
-  const bool is_refused = absl::StrContains(error.message(), "expired certificate") ||
-                          absl::StrContains(error.message(), "certificate expired");
-  return is_refused ? "doctor's client certificate has expired, by the member's clock" : nullptr;
+  const client::Expired expired = client::ExpiredIn(error);
+  if (expired == client::Expired::kNone) return nullptr;
+  return expired == client::Expired::kServerCertificate
+             ? "its certificate has expired or is not yet valid, by this machine's clock"
+             : "doctor's client certificate has expired, by the member's clock";
 }
 
 Findings FromMetrics(const client::ClientOptions& options, const absl::Status& refusal) {
   Findings findings{{}, absl::StrCat("The request failed: ", refusal.message())};
   v1::OverviewResponse& overview = findings.overview;
   server::ConditionList& conditions = *overview.mutable_conditions();
-  const absl::StatusOr<server::PeerReply> fetched = GetClientPage(options, "/metrics");
-  const server::PeerReply metrics = fetched.value_or(server::PeerReply());
+  const auto metrics = GetClientPage(options, "/metrics").value_or(server::PeerReply());
   const std::string page = metrics.status == 200 ? metrics.body : "";
   for (const MetricLine& line : LinesOf(page, "etcd_server_id")) {
     findings.source = Findings::Source::kOwnId;
@@ -141,7 +140,7 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
     findings.note.clear();
   } else if (ValueOf(page, "etcd_server_has_leader") == 0) {
     AddCondition(kNoLeader, findings.member_id, "", &conditions);
-  } else if (const char* const expired = ExpiredCertificate(fetched.status())) {
+  } else if (const char* const expired = ExpiredCertificate(refusal)) {
     AddCondition(kCertificateExpired, 0, absl::StrCat(options.endpoints.front(), ": ", expired),
                  &conditions);
     findings.note.clear();

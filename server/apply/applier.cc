@@ -337,8 +337,11 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
     return applied;
   }
   AppendReplyHeader(position.term, &applied.reply);
-  if (answer.complete() && !is_wide) {
+  if (answer.complete()) {
+    // It does not wait for a reader: wide Txns would pile up there, each with its parsed request.
+    if (is_wide) position.work->Pause();
     answer.AppendTo(&applied.reply);
+    if (is_wide) position.work->Pause();  // to free the request takes as long again
     return applied;
   }
   applied.read_reply = [request = std::move(parsed), answer = std::move(answer),

@@ -89,6 +89,20 @@ class WideTxnTest(case.ProcessesTest):
         self.assertEqual(m.terminate(), 0)
         self.assertEqual(m.errors(), [])
 
+    def test_its_answer_does_not_wait_for_long_reads(self):
+        """A Txn that waits keeps its parsed request, and a few of these exceed the memory limit."""
+        m = self.member(f"--memory-limit-bytes={128 << 20}").start()  # so it has two readers
+        client = self.client(m)
+        for number in range(10):
+            client.Txn(txn([{"request_put": {"key": b"r%d" % number + key}} for key in KEYS]))
+        sort_all = {"request_range": {"key": b"r", "range_end": b"s", "limit": 1,
+                                      "sort_order": "DESCEND", "sort_target": "MOD",
+                                      "serializable": True}}
+        request = txn(puts()).SerializeToString()
+        reads = [client.Txn.future(api.TxnRequest(success=[sort_all] * 128)) for _ in range(2)]
+        client.Txn(request)
+        self.assertEqual([read.cancel() for read in reads], [True, True])
+
     def test_as_json(self):
         m = self.member().start()
         ops = [{"request_put": {"key": base64.b64encode(key).decode()}} for key in KEYS]

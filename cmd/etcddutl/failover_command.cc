@@ -12,6 +12,7 @@
 #include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
 #include "mvcc/backend/rocks_backend.h"
+#include "server/backup/replay/next_revision.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/daemon/archive_start.h"
@@ -43,6 +44,10 @@ absl::Status FailOverHere(const server::Config& config, server::FailoverRequest 
   server::ProbeServer probes(&config, clock.get());
   probes.Close();  // the client URLs stay closed
   server::DaemonHost host({fs.get(), clock.get(), &loop, &metrics, &stop_signal, &probes});
+  replay::ReplayOptions place;
+  place.fs = fs.get();
+  request.set_aside_revision =
+      replay::ReadDiskRevisions(place, server::DataDir(config.data_dir, config.wal_dir)).set_aside;
   request.read_archive = server::NewArchiveReader(&host, config.backup);
   const server::MemoryBudget memory = server::DaemonMemory(*fs, config).budget();
   const auto open_backend = [&](const std::string& path) {

@@ -19,6 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/etcdd/flags.h"
+#include "cmd/etcdd/yaml_value.h"
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/terminal.h"
@@ -203,18 +204,34 @@ absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI
         *variables, [name](const auto& one) { return absl::StrContains(one.first, name); });
   };
   if (!sets("ETCDCTL_ENDPOINTS") && (sets("ETCD_") || !sets("ETCDCTL_"))) return found;
+  // Some installers add etcdctl's variables to a member's file, for use on that machine only.
+  if (variables->contains("ETCD_ADVERTISE_CLIENT_URLS") ||
+      variables->contains("ETCD_CONFIG_FILE")) {
+    return found;
+  }
   std::error_code error;
   auto of_client =
       ParseClientFile(text, std::filesystem::canonical(path, error).parent_path().string());
-  return of_client.ok() ? of_client : Mistake(path, of_client.status().message());
+  if (!of_client.ok()) return Mistake(path, of_client.status().message());
+  // `undo` takes the archive from it.
+  if (const auto url = variables->find("ETCD_BACKUP_URL"); url != variables->end()) {
+    of_client->insert(*url);
+  }
+  return of_client;
 }
 
 bool NamesClientUrls(const CLI::App& command) {
   const auto path = command["--env-file"]->as<std::string>();
-  if (command.count("--config-file") > 0 || IsOfService(path)) return true;
   auto variables = ParseEnvironmentFile(ReadEnvFile(path).value_or(""))
                        .value_or(std::map<std::string, std::string>());
-  return !variables["ETCD_ADVERTISE_CLIENT_URLS"].empty() || !variables["ETCD_CONFIG_FILE"].empty();
+  std::string yaml = command["--config-file"]->as<std::string>();
+  if (yaml.empty()) yaml = variables["ETCD_CONFIG_FILE"];
+  if (yaml.empty()) return IsOfService(path) || !variables["ETCD_ADVERTISE_CLIENT_URLS"].empty();
+  const auto keys = cmd::ParseYaml(ReadEnvFile(yaml).value_or("")).value_or(cmd::YamlFile());
+  const auto has = [&keys](const char* key) { return keys.first.entries.contains(key); };
+  // A member's file without client URLs means localhost.
+  return has("advertise-client-urls") ||
+         (!has("listen-client-urls") && (has("name") || has("data-dir")));
 }
 
 bool HasSettings(const CLI::App& command) {

@@ -25,7 +25,6 @@
 #include "mvcc/store/record_facts.h"
 #include "server/backup/backup_file.h"
 #include "server/base/status_macros.h"
-#include "server/health/advice.h"
 
 namespace etcdd::utl {
 namespace {
@@ -54,22 +53,13 @@ absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags) {
   const bolt::FileView view(std::move(reader));
   ETCDD_ASSIGN_OR_RETURN(const int64_t revision, mvcc::LastRevision(view));
   ETCDD_ASSIGN_OR_RETURN(const mvcc::HashKvResult hashed, mvcc::HashKvOf(view, 0));
-  replay::RevisionSources sources{.restored = revision};
   SnapshotPlan plan{revision, hashed.hash};
-  ETCDD_ASSIGN_OR_RETURN(plan.raise_to, RevisionOfRestore(flags, sources));
+  ETCDD_ASSIGN_OR_RETURN(plan.raise_to,
+                         RevisionOfRestore(flags, {.restored = revision}, &plan.warnings));
   if (!flags.own_archive.url.empty()) {
     plan.warnings.emplace_back(
         "the archive will not know that this cluster replaces the old one. Give all members a new "
         "--backup-url before you start them");
-  }
-  // A cluster that has never taken a write has revision 1, and tells nothing.
-  if (!flags.keep_revision && !flags.raise_to && sources.on_disk <= 1 && sources.archived <= 1) {
-    plan.warnings.push_back(absl::StrCat(
-        "no stopped member's data and no archive tells the old cluster's revision. If "
-        "it has reached ",
-        plan.raise_to,
-        ", as after an earlier restore, give a higher --raise-to. If you cannot tell, ",
-        server::kRestartClients));
   }
   return plan;
 }

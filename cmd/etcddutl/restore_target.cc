@@ -106,11 +106,10 @@ absl::Status ApproveRestore(const std::string& state, const std::string& revisio
   return Confirm(steps, flags.yes || !flags.asks);
 }
 
-int64_t HighestOldRevision(const RestoreFlags& flags) {
+replay::DiskRevisions OldRevisions(const RestoreFlags& flags) {
   replay::ReplayOptions place;
   place.fs = ThisMachine().fs;
-  return replay::HighestRevisionOnDisk(place,
-                                       server::DataDir(flags.DataDirOrDefault(), flags.wal_dir));
+  return replay::ReadDiskRevisions(place, server::DataDir(flags.DataDirOrDefault(), flags.wal_dir));
 }
 
 absl::StatusOr<std::string> RestoreInto(

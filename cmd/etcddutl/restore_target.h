@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/restore_options.h"
+#include "server/backup/replay/next_revision.h"
 #include "server/base/file_system.h"
 #include "server/config/data_dir.h"
 
@@ -23,8 +24,8 @@ std::string RaiseStep(int64_t raise_to);
 absl::Status ApproveRestore(const std::string& state, const std::string& revision_step,
                             const RestoreFlags& flags);
 
-// The highest revision in the data that the restore replaces, and in what is set aside there.
-int64_t HighestOldRevision(const RestoreFlags& flags);
+// The highest revisions in the data that the restore replaces, and in what is set aside there.
+replay::DiskRevisions OldRevisions(const RestoreFlags& flags);
 
 // Has `make` make the member that `flags` name, in the free directory that it is given. Returns
 // where old data was set aside; empty: there was none.

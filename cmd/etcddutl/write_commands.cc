@@ -51,7 +51,7 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
       flags.mark_compacted ? "Bump the revision, and drop the history before it" : RaiseStep(0),
       flags));
   // As with etcdutl, the operator chooses the bump.
-  if (flags.bump_revision <= static_cast<uint64_t>(HighestOldRevision(flags))) {
+  if (flags.bump_revision <= static_cast<uint64_t>(OldRevisions(flags).served())) {
     ETCDD_LOG(kWarn, "the restored cluster may use revisions that clients have seen",
               {{"remedy", server::kRestartClients}, {"see", server::kPageOnRestoring}});
   }

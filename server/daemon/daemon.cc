@@ -14,6 +14,7 @@
 #include "server/backup/interop/import_etcd.h"
 #include "server/backup/interop/receive_database.h"
 #include "server/base/clock.h"
+#include "server/base/disk/files.h"
 #include "server/base/disk/held_paths.h"
 #include "server/base/disk/volume.h"
 #include "server/base/failpoint.h"
@@ -51,6 +52,7 @@
 #include "server/daemon/tracing.h"
 #include "server/daemon/upkeep.h"
 #include "server/datadir/own_dir.h"
+#include "server/datadir/set_aside.h"
 #include "server/discovery/discovery.h"
 #include "server/health/remedies.h"
 #include "server/lifecycle/member_run.h"
@@ -161,7 +163,10 @@ class Daemon {
     if (config_.memory_lock) ETCDD_RETURN_IF_ERROR(LockMemory());
     ETCDD_RETURN_IF_ERROR(backup_.Open());
     ETCDD_RETURN_IF_ERROR(backup::FinishTakeOver(*fs_, dir_));
-    if (config_.initial_cluster_state != "existing" && !config_.backup.restores_if_empty) {
+    if (config_.backup.restores_if_empty) {
+      const std::string mark = BlockedRestorePath(dir_);
+      if (fs_->Exists(mark)) ETCDD_RETURN_IF_ERROR(base::RemoveDurably(*fs_, mark));
+    } else if (config_.initial_cluster_state != "existing") {
       ETCDD_RETURN_IF_ERROR(backup::CheckNoRestoreWasBlocked(*fs_, dir_, config_.IsAuto()));
     }
     ShareHeapWith(*background_);  // it loads images; this thread becomes the loop's

@@ -92,7 +92,7 @@ OURS = {
         "server/rpc/proxied_connection.h"],
     "cmd/etcdd/": ["server/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/", "cmd/etcdd/flags.h",
-                      "cmd/etcdd/secret_files.h"],
+                      "cmd/etcdd/secret_files.h", "cmd/etcdd/yaml_value.h"],
     "cmd/etcddutl/usage/": ["cmd/etcddutl/", "server/base/", "server/client/", "proto/", "mvcc/"],
     "cmd/etcdd-bench/": ["server/base/", "server/net/", "server/os/", "proto/"],
     "tests/": [""],

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "cmd/etcddutl/archive/open_archive.h"
@@ -44,9 +45,9 @@ absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form)
 absl::Status BackupDeleteTimeline(const BackupFlags& flags, const std::string& form);
 absl::Status BackupPrune(const BackupFlags& flags, const std::string& form);
 
-// The revision to which a restore bumps; 0: it keeps the revision. It adds what the member's disk
-// and its own archive show to `sources`.
-absl::StatusOr<int64_t> RevisionOfRestore(const BackupFlags& flags,
-                                          replay::RevisionSources& sources);
+// The revision to which a restore bumps; 0: it keeps the revision. It reads the member's disk and
+// its own archive too. It adds a warning if clients may have seen that revision.
+absl::StatusOr<int64_t> RevisionOfRestore(const BackupFlags& flags, replay::RevisionSources sources,
+                                          std::vector<std::string>* warnings);
 
 }  // namespace etcdd::utl

@@ -174,14 +174,17 @@ std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& reb
 
 }  // namespace
 
-absl::StatusOr<int64_t> RevisionOfRestore(const BackupFlags& flags,
-                                          replay::RevisionSources& sources) {
+absl::StatusOr<int64_t> RevisionOfRestore(const BackupFlags& flags, replay::RevisionSources sources,
+                                          std::vector<std::string>* warnings) {
   if (flags.keep_revision) return 0;
-  if (flags.to_file.empty()) sources.on_disk = HighestOldRevision(flags.member);
+  if (flags.to_file.empty()) sources.disk = OldRevisions(flags.member);
   if (flags.own_archive.url != flags.archive.url) {
     sources.archived = std::max(sources.archived, HighestArchivedRevision(flags.own_archive));
   }
-  return replay::ChooseRevision(sources, flags.raise_to);
+  ETCDD_ASSIGN_OR_RETURN(const int64_t chosen, replay::ChooseRevision(sources, flags.raise_to));
+  std::string doubt = replay::RevisionDoubt(sources, chosen, flags.raise_to.has_value());
+  if (!doubt.empty()) warnings->push_back(std::move(doubt));
+  return chosen;
 }
 
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
@@ -198,8 +201,9 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
       PlanRecovery(opened, {flags.archive.timeline, request.target, clock.Wall()}));
   request.timeline = plan.timeline;
   request.target = plan.target;
-  replay::RevisionSources sources{.archived = replay::HighestRevision(opened.catalog)};
-  ETCDD_ASSIGN_OR_RETURN(request.raise_to, RevisionOfRestore(flags, sources));
+  const replay::RevisionSources of_archive{.archived = replay::HighestRevision(opened.catalog)};
+  std::vector<std::string> doubts;
+  ETCDD_ASSIGN_OR_RETURN(request.raise_to, RevisionOfRestore(flags, of_archive, &doubts));
   if (flags.to_file.empty()) ETCDD_RETURN_IF_ERROR(PrepareDataDir(request, plan));
   Work work(opened.store.get(), "restoring");
   std::string aside;
@@ -208,6 +212,14 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
                                                : MakeBackupFile(request, work.place()));
   work.WipeBar();
   std::vector<std::string> warnings = WarningsOf(request, opened, rebuilt);
+  warnings.insert(warnings.end(), doubts.begin(), doubts.end());
+  if (!request.options.others.empty() && !flags.raise_to &&
+      request.raise_to > replay::ChooseRevision(of_archive).value_or(0)) {
+    warnings.push_back(absl::StrCat(
+        "the old cluster's revision is higher than this archive's. Restore every member with "
+        "--raise-to ",
+        request.raise_to, ", or they may form two clusters"));
+  }
   for (const std::string& text : {plan.shortfall, plan.left_behind}) {
     if (!text.empty()) warnings.push_back(text);
   }

@@ -29,7 +29,9 @@ constexpr char kUndoExamples[] = R"(Examples:
 absl::Status TakeArchiveFromSettings(CLI::App& command, const ArchiveFlags& archive) {
   const bool needs_archive = command.count("--key-file") + command.count("--timeline") > 0;
   ETCDD_ASSIGN_OR_RETURN(const auto of_client, ReadClientVariables(command));
-  if (of_client.empty()) ETCDD_RETURN_IF_ERROR(ApplySettings(command));
+  if (of_client.empty() || of_client.contains("ETCD_BACKUP_URL")) {
+    ETCDD_RETURN_IF_ERROR(ApplySettings(command));
+  }
   if (!needs_archive || !archive.url.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(
       "--key-file or --timeline requires --from, or an --env-file that sets the backup URL");

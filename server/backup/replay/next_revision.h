@@ -6,8 +6,10 @@
 //
 // Blocks, and reads each database once.
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "absl/status/statusor.h"
 #include "server/backup/replay/replay_options.h"
@@ -15,21 +17,32 @@
 
 namespace etcdd::replay {
 
+// The highest revisions on a member's disk; 0: it shows none.
+struct DiskRevisions {
+  int64_t current = 0;     // of the member's own data
+  int64_t set_aside = 0;   // of all data that was set aside beside it
+  int64_t unserved = 0;    // of restored data that this member has not served. Others may have
+  bool has_files = false;  // a member has been here, whether its data can be read or not
+
+  int64_t served() const { return std::max(current, set_aside); }
+};
+
+DiskRevisions ReadDiskRevisions(const ReplayOptions& place, const server::DataDir& dir);
+
 // The highest revision that each source shows; 0: it shows none.
 struct RevisionSources {
   int64_t restored = 0;  // the state that is restored
-  int64_t on_disk = 0;   // HighestRevisionOnDisk
+  DiskRevisions disk = {};
   int64_t archived = 0;
   int64_t running = 0;  // the members that still run
 };
-
-// Reads the member's data and all that was set aside beside it, as far as they can be read.
-// Restored data that has never served does not count, so a repeated restore chooses the same.
-int64_t HighestRevisionOnDisk(const ReplayOptions& place, const server::DataDir& dir);
 
 // `given` is what another member's restore has chosen. It is refused if the disk shows a revision
 // that is as high. The other sources may show the restored cluster itself by then.
 absl::StatusOr<int64_t> ChooseRevision(const RevisionSources& sources,
                                        std::optional<int64_t> given = std::nullopt);
+
+// Says why clients may have seen `chosen`, and what to do. Empty: the sources rule that out.
+std::string RevisionDoubt(const RevisionSources& sources, int64_t chosen, bool is_given);
 
 }  // namespace etcdd::replay

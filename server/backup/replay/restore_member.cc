@@ -115,9 +115,13 @@ absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& co
   }
   RestorePoint point{plan->timeline, plan->target};
   const server::DataDir dir(config.data_dir, config.wal_dir);
-  ETCDD_ASSIGN_OR_RETURN(point.raise_to,
-                         ChooseRevision({.on_disk = HighestRevisionOnDisk(place, dir),
-                                         .archived = HighestRevision(catalog)}));
+  const RevisionSources sources{.disk = ReadDiskRevisions(place, dir),
+                                .archived = HighestRevision(catalog)};
+  ETCDD_ASSIGN_OR_RETURN(point.raise_to, ChooseRevision(sources));
+  if (!RevisionDoubt(sources, point.raise_to, /*is_given=*/false).empty()) {
+    ETCDD_LOG(kWarn, "an earlier cluster on this disk may have used the restored revisions",
+              {{"revision", point.raise_to}, {"remedy", server::kRestartClients}});
+  }
   backup::Offline offline;
   offline.fs = place.fs;
   offline.clock = place.clock;

@@ -59,9 +59,10 @@ FailoverRecord NewRecord(const DirectoryState& state, const LogFacts& log,
   record.log_term = log.last_term;
   record.log_index = log.last_index;
   record.last_removal_index = log.last_removal_index;
+  record.highest_revision = request.set_aside_revision;
   if (state.note == DirectoryState::Note::kRemoved) {
     record.raft_term = std::max(record.raft_term, state.noted.newer_term);
-    record.highest_revision = state.noted.newer_revision;
+    record.highest_revision = std::max(record.highest_revision, state.noted.newer_revision);
     // The failover that has removed this member has probably taken the same step.
     if (state.noted.newer_term == 0) record.bump_revisions += record.bump_step;
   }

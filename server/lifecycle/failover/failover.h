@@ -29,7 +29,8 @@ struct FailoverRequest {
   bool asks_peers = true;
   bool is_dry_run = false;       // if true, other members do not cancel their failover for this one
   bool gives_up_others = false;  // the operator chooses this data over a cluster that is lost
-  ArchiveReader read_archive;    // may be empty
+  int64_t set_aside_revision = 0;  // the highest of the data that is set aside on this disk
+  ArchiveReader read_archive;      // may be empty
 };
 
 struct FailoverPlan {

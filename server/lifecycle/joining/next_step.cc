@@ -29,6 +29,22 @@ std::string HowToJoin(const Config& config, Remedy remedy, std::optional<uint64_
   return ". To join the cluster again, " + Advice(remedy, SetupOf(config, listed_id));
 }
 
+// An empty member forgets the peers that only its files name. Beside other empty members, it would
+// then create a second cluster.
+std::string StepsToJoinAgain(const Config& config, const Self& self) {
+  const std::vector<Member> listed = OtherMembers(config);
+  server::Setup setup = SetupOf(config);
+  std::vector<std::string> unlisted;
+  for (const std::vector<std::string>& urls : self.others) {
+    const auto has_urls = [&urls](const Member& member) { return member.HasAnyOf(urls); };
+    if (std::ranges::none_of(listed, has_urls)) unlisted.push_back(absl::StrJoin(urls, ","));
+  }
+  if (unlisted.empty() || !setup.is_auto) return Advice(Remedy::kJoinAgain, setup);
+  setup.lists_others = false;
+  return absl::StrCat(Advice(Remedy::kJoinAgain, setup), " (its list lacks ",
+                      absl::StrJoin(unlisted, " and "), ")");
+}
+
 // What each peer has said that does not help.
 std::string Problems(const View& view) {
   std::vector<std::string> texts;
@@ -240,10 +256,13 @@ Step Found(const Config& config, const View& view) {
                                 "restart this member")};
   }
   if (!view.self.other_data.empty()) {
+    const bool is_set_aside = !view.self.other_data.ends_with("/member");
     return {kWait, absl::StrCat("its volume holds other data in ", view.self.other_data,
-                                ". If that is its data, correct --data-dir. Otherwise stop the "
-                                "members, move it out of the volume, and repeat any restore that "
-                                "has failed")};
+                                is_set_aside ? ". Stop"
+                                             : ". If that is its data, correct --data-dir. "
+                                               "Otherwise stop",
+                                " the members, move it out of the volume, and repeat any restore "
+                                "that has failed")};
   }
   if (config.standby) {
     if (!view.archive.has_value()) return {kReadArchive};
@@ -304,15 +323,17 @@ Step NextStep(const Config& config, const View& view) {
   if (!clusters.empty()) {
     // The refusal after an operator's removal has its own remedy.
     const bool was_left = self.is_told_of_removal && !Refusal(view, absl::StatusCode::kNotFound);
-    return {kWait, absl::StrCat("the cluster has not added it; ", Problems(view),
-                                was_left ? HowToJoin(config, Remedy::kJoinAgain) : "")};
+    return {kWait,
+            absl::StrCat(
+                "the cluster has not added it; ", Problems(view),
+                was_left ? ". To join the cluster again, " + StepsToJoinAgain(config, self) : "")};
   }
   if (self.files == OldFiles::kNone) return Found(config, view);
   return {kWait,
           absl::StrCat("no member of its cluster answers; ", Problems(view),
                        ". If a failover or a restore has replaced that cluster, ",
-                       Advice(Remedy::kJoinAgain, SetupOf(config)),
-                       ". If no other cluster is to go on, see ", server::kPageOnQuorumLoss)};
+                       StepsToJoinAgain(config, self), ". If no other cluster is to go on, see ",
+                       server::kPageOnQuorumLoss)};
 }
 
 }  // namespace etcdd::joining

@@ -133,11 +133,28 @@ class CommandTest(FailoverCase):
         kill(*members)
         self.fail_over(survivor)
         self.assert_serves_alone(survivor.launch(), had + BUMP)
+        self.assert_waits(first[0].launch(), "etcddutl set-aside")
+        kill(survivor, first[0])
+        self.assert_waits(first[0].launch(), f"its list lacks {survivor.peer_url}")
+        survivor.launch()
         for m in first:
             wipe(m)
         launch(*first)
         for m in first:
             self.assert_waits(m, "dials this one")
+
+    def test_a_second_failover_goes_above_the_first_that_is_set_aside(self):
+        voter, standby = members = self.found(self.site(1))
+        for _ in range(2):
+            self.write(*members)
+            kill(*members)
+            self.fail_over(standby)
+            seen = self.write(standby.launch())
+            standby.kill()
+            self.assertEqual(utl("set-aside", "--data-dir", standby.data_dir).returncode, 0)
+            for m in voter.launch(), standby.launch():
+                self.await_ready(m)
+        self.assertGreater(seen, 2 * BUMP)
 
     def test_of_two_stopped_members_that_have_failed_over_one_serves(self):
         voter, first, second = members = self.found(self.site(2))

@@ -8,6 +8,7 @@ import pty
 import re
 import select
 import shlex
+import shutil
 import subprocess
 import unittest
 
@@ -144,10 +145,45 @@ class RestoreTest(SettingsCase):
         self.assertIn("restart all clients",
                       self.run_with_settings("restore", "--keep-revision", "--yes"))
 
+    def test_a_restore_warns_if_the_last_data_is_lost_and_older_data_is_not(self):
+        file = self.snapshot(2)
+        self.m.terminate()
+        bare = ("--data-dir", self.data, "--yes")
+        self.assertNotIn("restart all clients", self.tool("restore", file, *bare))
+        self.served(self.data)
+        shutil.rmtree(f"{self.data}/member")
+        for source in file, self.url:
+            self.assertIn("restart all clients", self.tool("restore", source, *bare, "--dry-run"))
+
+    def test_a_snapshot_goes_above_restored_data_that_only_other_members_have_served(self):
+        restore = ("restore", self.snapshot(2), "--data-dir", self.path("new"), "--yes")
+        first, second = (self.tool(*restore, "-w", "json")["raisedTo"] for _ in range(2))
+        self.assertGreater(second, first)
+
+    def test_the_same_restore_on_each_machine_chooses_one_revision_or_warns(self):
+        self.m.terminate()
+        restore = ("backup", "restore", self.url, "--set-aside-old-data", "--data-dir", self.data)
+        of_two = ("--name", "one", "--initial-advertise-peer-urls", self.peer, "-w", "json",
+                  "--initial-cluster", f"one={self.peer},two=http://127.0.0.1:1")
+        self.tool(*restore, "--raise-to", 10**9 + 3)  # as a rehearsed failover leaves it
+        self.served(self.data)
+        said = self.tool(*restore, *of_two)
+        self.assertEqual((said["raisedTo"], said["warnings"]), (2 * 10**9, []))
+        self.tool(*restore)
+        self.served(self.data)
+        self.assertIn(f"Restore every member with --raise-to {4 * 10**9}",
+                      "".join(self.tool(*restore, *of_two)["warnings"]))
+
+    def test_a_given_revision_that_the_archive_has_reached_gets_a_warning(self):
+        self.assertIn("the archive has reached revision 3",
+                      self.tool("restore", self.url, "--revision", 2, "--raise-to", 3,
+                                "--data-dir", self.path("new")))
+
     def test_data_that_is_set_aside_can_be_checked_and_exported(self):
         self.m.kill()
         old = self.run_with_settings("set-aside").split()[-1]
         self.assertIn("whole", self.tool("check", old))
+        os.mkdir(f"{old}/member")  # as a start with that path as --data-dir leaves it
         self.tool("snapshot", "export", old, self.path("old.db"))
         self.assertIn("whole: revision 3,", self.tool("check", self.path("old.db")))
 
@@ -160,6 +196,18 @@ class RestoreTest(SettingsCase):
         self.assertIn("give a higher --raise-to", self.tool(*new, "--dry-run"))
         second = self.run_with_settings(*new, "-w", "json")
         self.assertGreater(second["raisedTo"], first["raisedTo"])
+
+    def test_a_member_that_waits_beside_old_data_restores_on_request(self):
+        self.m.terminate()
+        self.run_with_settings("set-aside")
+        shutil.rmtree(f"{self.data}/member")
+        auto = "--initial-cluster-state=auto"
+        waiting = self.member(auto, data_dir=self.data)
+        waiting.launch()
+        self.until("its reason", lambda: "member.replaced.1. Stop" in waiting.log_text())
+        waiting.kill()
+        restored = self.archiving(auto, "--backup-restore-if-empty", data_dir=self.data)
+        self.assertEqual(self.client(restored).value(b"/app/k"), b"second")
 
     def test_an_empty_member_restores_a_time_once(self):
         self.m.terminate()
@@ -202,6 +250,13 @@ class EnvFileTest(SettingsCase):
             process = self.launch(*undo)
             self.assertIn(error, process.communicate()[1])
             self.assertNotEqual(process.returncode, 0)
+        for text in "", "kind: Pod", "name: a\nlisten-client-urls: http://127.0.0.1:1":
+            file.write_text(text, "utf-8")
+            process = self.launch(*undo[:-2], "--config-file", file)
+            self.assertRegex(process.communicate()[1], "no endpoint|would not start")
+        of_member = pathlib.Path(self.path("env")).read_text("utf-8")
+        file.write_text(of_member + "ETCDCTL_ENDPOINTS=127.0.0.1:1\n", "utf-8")
+        self.tool("undo", "--prefix", "/app/", "--time", self.time, "--dry-run", *undo[-2:])
         file.write_text("ETCD_NAME=a\nexport " + line, "utf-8")
         self.assertIn("Cluster to change: " + self.m.endpoint, self.tool(*undo))
         self.assertEqual(self.client(self.m).value(b"/app/k"), b"first")

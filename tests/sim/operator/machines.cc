@@ -114,9 +114,9 @@ bool Machines::RestoreFirstArchive(SimMember* first) {
   if (!plan.ok()) return false;
   const server::DataDir dir(kDataDir);
   const auto choose = [&](SimMember* member, std::optional<int64_t> given) {
-    const int64_t on_disk = replay::HighestRevisionOnDisk(PlaceOf(member, store.get()), dir);
-    return replay::ChooseRevision(
-        {.on_disk = on_disk, .archived = replay::HighestRevision(catalog)}, given);
+    const auto disk = replay::ReadDiskRevisions(PlaceOf(member, store.get()), dir);
+    return replay::ChooseRevision({.disk = disk, .archived = replay::HighestRevision(catalog)},
+                                  given);
   };
   replay::RestorePoint point{plan->timeline, plan->target, *choose(first, std::nullopt)};
   for (SimMember* const member : all_) {
@@ -178,6 +178,8 @@ void Machines::StartFailover(SimMember* member, bool ignores_archive) {
     server::FailoverRequest request;
     request.bump_revisions = kUsualBump;
     request.gives_up_others = ignores_archive;
+    request.set_aside_revision =
+        replay::ReadDiskRevisions(PlaceOf(member, nullptr), server::DataDir(kDataDir)).set_aside;
     if (layout_.has_archive) request.read_archive = ReaderOf(&buckets_.back());
     return server::RunFailoverCommand(
         host, member->settings().flags, request,

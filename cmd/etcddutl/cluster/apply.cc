@@ -51,7 +51,10 @@ class Applier {
       if (step.action == Action::kRefuse) return absl::FailedPreconditionError(step.text);
       if (options_.is_dry_run) return Approve(reading.facts);
       // An admission only helps a member whose start was approved.
-      if (step.IsChange() && step.action != Action::kAdmit && !approved_.contains(KeyOf(step))) {
+      const bool follows_start =
+          step.action == Action::kAdmit &&
+          approved_.contains(KeyOf({Action::kStart, step.peer_url, step.text}));
+      if (step.IsChange() && !follows_start && !approved_.contains(KeyOf(step))) {
         ETCDD_RETURN_IF_ERROR(Approve(reading.facts));
         if (!options_.yes) continue;  // the answer has taken time
       }
@@ -174,17 +177,22 @@ class Applier {
   }
 
   absl::Status Finish(const Reading& reading) const {
-    for (size_t i = 0; i < reading.hosts.size(); ++i) {
-      const Machine& m = reading.facts.machines[i];
-      // Otherwise the next restore would only finish the last one.
-      if (!options_.is_dry_run && m.is_installed && reading.hosts[i].probe.Has(".restore")) {
-        ETCDD_RETURN_IF_ERROR(Call(reading.hosts[i], {"forget_restore"}));
-      }
-    }
     for (const std::string& name : unreached_removed_) {
       Say(absl::StrCat("Warning: the machine of the removed ", name, " did not answer, and may ",
                        "still have the secrets. Wipe it, or rotate the peer secret ",
                        "(docs/security.md)"));
+    }
+    for (size_t i = 0; i < reading.hosts.size(); ++i) {
+      const Machine& m = reading.facts.machines[i];
+      const Host& host = reading.hosts[i];
+      if (options_.is_dry_run || !m.is_installed) continue;
+      absl::Status done;
+      // Otherwise the next restore would only finish the last one.
+      if (host.probe.Has(".restore")) done = Call(host, {"forget_restore"});
+      if (done.ok() && host.probe.FileText(kAppliedLog) != reading.facts.changes) {
+        done = Call(host, {"record_applied", reading.facts.changes});
+      }
+      if (!done.ok()) return fleet_.Failure(host, LastLines(std::string(done.message())));
     }
     for (const CertificateState& each : reading.desired.certificates) {
       if (!each.ExpiresSoon(clock_->Wall())) continue;

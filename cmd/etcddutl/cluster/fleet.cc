@@ -13,6 +13,7 @@
 #include "absl/time/clock.h"
 #include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/init/layout.h"
+#include "cmd/etcddutl/init/membership_log.h"
 #include "cmd/etcddutl/terminal.h"
 #include "proto/rpc.grpc.pb.h"
 #include "server/backup/sha256.h"
@@ -51,6 +52,16 @@ std::vector<std::string> ServingEndpoints(const Reading& reading, const Host& la
 
 bool HasPeerUrl(const etcdserverpb::Member& member, const std::string& url) {
   return std::ranges::find(member.peerurls(), url) != member.peerurls().end();
+}
+
+// The end of the directory's membership log that no successful run has had.
+std::string UnappliedChanges(const Reading& reading) {
+  size_t known = 0;
+  for (const Host& host : reading.hosts) {
+    const std::string applied = host.probe.FileText(kAppliedLog);
+    if (reading.desired.changes.starts_with(applied)) known = std::max(known, applied.size());
+  }
+  return reading.desired.changes.substr(known);
 }
 
 }  // namespace
@@ -135,13 +146,14 @@ absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Reading& rea
     m.is_removed = member.IsRemoved();
     m.is_standby = member.is_standby;
     m.was_added = member.was_added;
-    const auto output = host.shell->Call({"probe", member.name}, short_timeout());
+    const auto output = host.shell->Look({"probe", member.name}, short_timeout());
     if (output.ok()) {
       host.probe = Probe(*output);
       host.probe.Describe(member, reading.desired.token, package_hash_, m);
     } else {
-      m.fault = output.status().message().empty() ? "its shell has failed"
-                                                  : std::string(output.status().message());
+      // What the probe has printed includes the settings, which may have secrets.
+      m.fault = host.shell->status().ok() ? "its shell has failed"
+                                          : std::string(output.status().message());
     }
     if (m.IsReached() && (!m.is_installed || m.service < Service::kStarting)) {
       answers[first + i].status = absl::UnavailableError("no member runs");
@@ -226,11 +238,8 @@ absl::StatusOr<Reading> Fleet::Read() {
   }
   std::vector<Answer> answers;
   ETCDD_RETURN_IF_ERROR(Look(reading.desired.members, reading, answers));
-  const auto is_in_settings = [&reading](const std::string& url) {
-    return std::ranges::any_of(reading.hosts,
-                               [&](const Host& host) { return host.probe.Lists(url); });
-  };
-  // The members get their new list last. From then on, a removed machine is left alone.
+  // A removed machine is left alone once a run has succeeded after its removal.
+  const auto unapplied = init::LastChangeByUrl(UnappliedChanges(reading));
   const bool has_member = std::ranges::any_of(
       reading.facts.machines, [](const Machine& m) { return m.is_installed && m.has_data; });
   std::vector<DesiredMember> removed;
@@ -238,12 +247,16 @@ absl::StatusOr<Reading> Fleet::Read() {
     const auto lists_it = [&](const Answer& each) { return each.Lists(member.peer_url); };
     if (std::ranges::count(reading.desired.members, member.host, &DesiredMember::host) != 0)
       continue;
-    if (!has_member || is_in_settings(member.peer_url) || std::ranges::any_of(answers, lists_it)) {
+    if (!has_member || unapplied.contains(member.peer_url) ||
+        std::ranges::any_of(answers, lists_it)) {
       removed.push_back(member);
     }
   }
   ETCDD_RETURN_IF_ERROR(Look(removed, reading, answers));
-  for (Machine& m : reading.facts.machines) m.is_in_settings = is_in_settings(m.peer_url);
+  for (Machine& m : reading.facts.machines) {
+    m.is_in_settings = std::ranges::any_of(
+        reading.hosts, [&m](const Host& host) { return host.probe.Lists(m.peer_url); });
+  }
   DescribeCluster(answers, reading);
   return reading;
 }
@@ -267,7 +280,7 @@ absl::Status Fleet::RemoveMember(const Reading& reading, const Host& host) const
 
 absl::Status Fleet::Failure(const Host& host, const std::string& cause) const {
   const std::string last =
-      LastLines(host.shell->Call({"last_error"}, short_timeout()).value_or(""));
+      LastLines(host.shell->Look({"last_error"}, short_timeout()).value_or(""));
   return absl::FailedPreconditionError(
       absl::StrCat(host.desired.name, " (", host.desired.host, "): ", cause,
                    last.empty() ? "" : "\nThe member's last error: ", last));

@@ -58,10 +58,7 @@ class Planner {
 
   Step Next() const {
     if (const auto objection = FindObjection(facts_)) return {Action::kRefuse, "", *objection};
-    if (const Machine* m = Find(members_, &Machine::awaits_restore)) {
-      return Do(Action::kRefuse, *m, "a restore has not ended on ", m->name,
-                ". Repeat that `etcddutl cluster restore`");
-    }
+    if (const Machine* m = Find(members_, &Machine::awaits_restore)) return DuringRestore(*m);
     if (const MaybeStep step = UpdateFiles()) return *step;
     if (!facts_.has_quorum) return WithoutQuorum();
     for (const auto stage :
@@ -127,12 +124,25 @@ class Planner {
     if (m.lacks_program) {
       return Do(Action::kRefuse, m, m.name, " does not have etcdd. Give --package");
     }
-    return Do(Action::kStart, m, m.is_installed ? "Start " : "Install and start ", m.name);
+    return Do(
+        Action::kStart, m, m.is_installed ? "Start " : "Install and start ", m.name,
+        m.has_data && !m.is_installed && !IsRunning(m) ? ", whose machine has data already" : "");
   }
 
   static Step Retire(const Machine& m) {
     return Do(Action::kRetire, m, "Stop the removed ", m.name,
               ", and delete its secrets. Its data stays");
+  }
+
+  // The restore cannot end until a lost machine is replaced. No member with data may start.
+  Step DuringRestore(const Machine& waiting) const {
+    const Machine* const empty = Find(members_, [](const Machine& m) {
+      // One that runs without being installed is the package's cluster of one, and has no writes.
+      return !m.is_installed && m.is_in_settings && (!m.has_data || IsRunning(m));
+    });
+    if (empty != nullptr && FindUnreached() == nullptr) return Start(*empty);
+    return Do(Action::kRefuse, waiting, "a restore has not ended on ", waiting.name,
+              ". Repeat that `etcddutl cluster restore`");
   }
 
   Step WithoutQuorum() const {

@@ -94,7 +94,7 @@ std::string Probe::ObjectionTo(const DesiredMember& member, bool has_token) cons
   // A member that serves elsewhere has its settings from a drop-in, and shows no revision.
   const bool is_unwritten = Value("revision") == "1" || Value("revision") == "0";
   const bool runs = Value("state") == "active" || Has("revision");
-  const bool is_used = !present.empty() || has_secret || (runs && !is_unwritten);
+  const bool is_used = !present.empty() || has_secret || Has("drop-in") || (runs && !is_unwritten);
   if (is_used && !has_token && !shares_secret) {
     return "has a member of another cluster. Check the address, and --dir";
   }

@@ -14,6 +14,8 @@ namespace etcdd::utl::cluster {
 
 // Ends the machine's record of a restore once it has the restored data.
 inline constexpr char kRestoredLine[] = "restored\n";
+// A machine's copy of the membership log, as of the last `apply` that has succeeded.
+inline constexpr char kAppliedLog[] = ".applied.log";
 
 class Probe {
  public:

@@ -21,6 +21,10 @@ call() {
   reply $code
 }
 
+# Like call, for a request that changes nothing. If it hangs, as on a dead disk, this shell still
+# ends with the connection, and frees the lock.
+look() { (exec 9<&- && call "$@") & }
+
 clean_up() {
   rm -rf $folder $uploads
   rmdir /etc/etcdd 2>/dev/null || true
@@ -94,10 +98,13 @@ probe() {
       sed -n 's/^etcd_server_has_leader 1$/leader/p
         s/^etcd_debugging_mvcc_current_revision/revision/p'
   fi
+  grep -qE '^[^#;]*(ETCD_(INITIAL_CLUSTER|LISTEN_(CLIENT|PEER)_URLS|CONFIG_FILE)=|--config-file)' \
+    /etc/systemd/system/etcdd.service.d/*.conf && echo drop-in
   [ -z "$(copies "$1")" ] || echo copy
   [ ! -e $settings ] || echo "settings $(base64 -w 0 $settings)"
   cd /etc/etcdd || return 0
-  for file in .installed.env .started.env .new-secrets .restore membership.log clients.crl; do
+  for file in .installed.env .started.env .new-secrets .restore .applied.log membership.log \
+    clients.crl; do
     [ ! -e $file ] || echo "$file $(base64 -w 0 $file)"
   done
   sha256sum -- * | sed 's/^\([0-9a-f]*\)  \(.*\)/hash:\2 \1/'
@@ -174,6 +181,7 @@ record() {
 }
 
 record_changes() { record /etc/etcdd/membership.log "$1"; }
+record_applied() { record /etc/etcdd/.applied.log "$1"; }
 record_restore() { record $restore_record "$1"; }
 
 forget_restore() {

@@ -72,8 +72,14 @@ absl::Status RemoteShell::LogIn() {
       return absl::UnavailableError(absl::StrCat("cannot run ssh: ", std::strerror(error)));
     }
   }
-  const std::string script = absl::StrCat(init::RemoteScript(), "mark=", mark_, "\nreply 0\n");
-  return AwaitReply(script, timeout_).status();
+  // A terminal would echo the secrets, and make commands of the bytes of a package.
+  const std::string script =
+      absl::StrCat(init::RemoteScript(), "mark=", mark_, "\n[ ! -t 0 ]; reply $?\n");
+  const absl::Status answered = AwaitReply(script, timeout_).status();
+  if (!absl::IsFailedPrecondition(answered)) return answered;
+  return absl::UnavailableError(
+      absl::StrCat("ssh ", destination_,
+                   " opens a terminal. Set `RequestTTY no` for it in ssh's configuration"));
 }
 
 absl::Status RemoteShell::Exchange(std::string_view bytes, absl::Duration timeout,
@@ -130,6 +136,12 @@ absl::StatusOr<std::string> RemoteShell::Request(const std::vector<std::string>&
 absl::StatusOr<std::string> RemoteShell::Call(std::vector<std::string> words,
                                               absl::Duration timeout) {
   words.insert(words.begin(), "call");
+  return Request(words, timeout);
+}
+
+absl::StatusOr<std::string> RemoteShell::Look(std::vector<std::string> words,
+                                              absl::Duration timeout) {
+  words.insert(words.begin(), "look");
   return Request(words, timeout);
 }
 

@@ -36,6 +36,8 @@ class RemoteShell {
 
   // Returns what the function has printed. If it fails, that is the message of FailedPrecondition.
   absl::StatusOr<std::string> Call(std::vector<std::string> words, absl::Duration timeout);
+  // Like Call, for a function that changes nothing. If it hangs, it does not keep the lock.
+  absl::StatusOr<std::string> Look(std::vector<std::string> words, absl::Duration timeout);
   // Keeps other runs off the machine. FailedPrecondition: one has held it for all of `wait`.
   absl::Status Lock(absl::Duration wait);
   // These two require the lock. The machine deletes the files when the shell ends.

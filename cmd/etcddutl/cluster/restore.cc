@@ -190,6 +190,8 @@ class Restorer {
     state_flags = trials[0].state_flags;
     ETCDD_RETURN_IF_ERROR(OnEach({all_.begin() + 1, all_.end()}, try_on));
     for (const std::string& warning : trials[0].warnings) {
+      if (reading_.revision != 0 && absl::StrContains(warning, "give a higher --raise-to"))
+        continue;
       // That one is for those who start the members by hand. Replace ends with its counterpart.
       if (!absl::StrContains(warning, "new --backup-url")) Say("Warning: " + ForTerminal(warning));
     }

@@ -77,7 +77,7 @@ verify_folder() {
     echo "Note: the TLS files are not checked, because that needs an etcddutl newer than 1.2.0."
   elif etcddutl init verify --dir "$folder" 2>&1 | grep -q "unrecognized.*: $ignored\."; then
     (
-      shortened=$(mktemp -d /var/tmp/etcdd-XXXXXX) || exit
+      shortened=$(mktemp -d /etc/etcdd/.verify-XXXXXX) || exit # it has the secrets
       trap 'rm -rf "$shortened"' EXIT
       cp -a -- "$folder/." "$shortened/member" &&
         sed -i "/^$ignored=/d" "$shortened/member/etcdd.env" &&
@@ -416,7 +416,8 @@ if $had_service; then
   keep_program etcddutl
   # The new program must check the folder, because only it knows a new setting.
   install_package
-  if ! verify_folder; then
+  # A package takes long enough for another voter to fail meanwhile.
+  if ! verify_folder || ! ([ -z "$package" ] || check_quorum_stays); then
     switch_to earlier
     exit 1
   fi

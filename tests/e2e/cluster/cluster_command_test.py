@@ -44,6 +44,13 @@ class ClusterCommandTest(reader.PageTest):
         self.desk.write("bin/ssh", f'#!/bin/sh\n{line}\nexec /usr/local/bin/ssh "$@"\n', 0o755)
         self.desk.do("PATH=$PWD/bin:$PATH")
 
+    @staticmethod
+    def wrap_program(m, name, line):
+        """Makes that program of the machine run that line of shell first."""
+        m.do(f"mkdir -p /run/real && cp $(command -v {name}) /run/real")
+        m.write(f"/usr/local/bin/{name}", f'#!/bin/sh\n{line}\nexec /run/real/{name} "$@"\n',
+                0o755)
+
     def test_settings(self):
         desk, m1, *_ = self.create()
         before = self.processes()
@@ -139,6 +146,56 @@ class ClusterCommandTest(reader.PageTest):
         for m in m2, m3:
             self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
 
+    def test_an_addition_that_is_taken_back(self):
+        desk, _ = self.create(1)
+        m2 = self.machine("m2")
+        desk.do("etcddutl init add m2=10.0.0.2")
+        self.fails(APPLY + " --package etcdd.deb", "add --allow-downtime")
+        # The settings of m1 have never listed m2. The first run ends between its two steps.
+        self.wrap_program(m2, "systemctl", '[ "$1" != disable ] || [ -e /run/works ] || exit')
+        desk.do("etcddutl init remove m2")
+        self.fails(APPLY, "Remove m2 from the cluster", "Error: m2")
+        self.fails("etcddutl cluster status", "still has the secrets")
+        m2.do("touch /run/works")
+        desk.do(APPLY)
+        m2.do("test ! -e /etc/etcdd")
+        self.assertEqual(m2.servers(), [])
+        self.wrap_ssh('[ "$1" = root@10.0.0.1 ] || touch asked')
+        desk.do(f"{APPLY} && test ! -e asked")
+
+        # A removed address does not join by itself.
+        desk.do("etcddutl init add m2=10.0.0.2 && scp -r cluster/m2 m2: && "
+                "ssh m2 sh m2/install.sh && ssh m2 rm -r m2 && cat cluster/m1/membership.log | "
+                "ssh m1 'cat >/etc/etcdd/membership.log'")
+        self.fails("etcddutl cluster apply </dev/null", "needs --yes")
+        self.assertNotIn("10.0.0.2", desk.do("etcdctl member list"))
+
+    def test_accidents_during_a_run(self):
+        desk, _, _, m3 = self.create()
+        # A look at the data disk of m3 hangs. The next run must not find that machine locked.
+        self.wrap_program(m3, "ls", "[ ! -e /run/hangs ] || sleep 600")
+        m3.do("touch /run/hangs")
+        self.fails(APPLY + " --timeout 40s", "root@10.0.0.3 has not answered")
+        m3.do("rm /run/hangs")
+        desk.do(APPLY + " --timeout 40s")
+
+        # A voter stops while another one installs the package.
+        for m in self.members:
+            self.wrap_program(m, "apt-get",
+                              "touch /run/installs; until [ -e /run/go ]; do sleep 0.1; done")
+        desk.do(f"tar -cf other.deb -T /dev/null && {NEW_SETTING}")
+        log = desk.start(APPLY + " --package other.deb")
+        machine.until("apt-get", lambda: any(m.path("/run/installs").exists()
+                                             for m in self.members))
+        other, _, installs = sorted(self.members, key=lambda m: m.path("/run/installs").exists())
+        other.do("systemctl stop etcdd")
+        before = self.processes()
+        installs.do("touch /run/go")
+        machine.until("the end", lambda: "ended with" in log.read_text()
+                      or self.processes() != before)
+        self.assertIn(f"the quorum needs {installs.name}", log.read_text())
+        self.assertEqual(self.processes(), before)
+
     def test_a_tarball_whose_server_does_not_start(self):
         desk, m1 = self.create(1)
         for name, program in self.programs().items():
@@ -168,7 +225,14 @@ class ClusterCommandTest(reader.PageTest):
         m1.do("rm /etc/default/etcdd")
         self.fails(APPLY, "has a member of another cluster")
 
-        m1.do("systemctl stop etcdd && rm -r /var/lib/etcdd")
+        m1.do("systemctl stop etcdd")
+        m1.write("/etc/systemd/system/etcdd.service.d/own.conf",
+                 "[Service]\nEnvironment=ETCD_INITIAL_CLUSTER=m1=http://10.0.0.1:2380\n")
+        self.fails(APPLY, "has a member of another cluster")
+        m1.do("rm -r /etc/systemd")
+        self.assertIn("whose machine has data already", self.desk.do(APPLY + " --dry-run"))
+
+        m1.do("rm -r /var/lib/etcdd")
         m1.write("/etc/etcdd/.staged/backup.key", "of a run that a power cut has ended")
         self.desk.do(APPLY)
         m1.do("test ! -e /etc/etcdd/backup.key")
@@ -211,13 +275,30 @@ class ClusterCommandTest(reader.PageTest):
             self.assert_value(desk, "later", "kept", f"https://{m.ip}:2379")
         desk.insist("etcddutl cluster status")
 
+    def test_a_machine_is_lost_during_a_restore(self):
+        desk, _, m2, m3 = self.create()
+        desk.do("ETCDCTL_ENDPOINTS=10.0.0.1:2379 etcdctl snapshot save s.db")
+        desk.do("etcdctl put greeting later")
+        restore = "etcddutl cluster restore s.db --yes"
+        # It cannot record that it has the restored data.
+        self.wrap_program(m2, "sync", "[ -e /run/etcdd.pid ] || [ -e /run/works ] || exit")
+        self.fails(restore, "The restore has not ended")
+        m2.do("touch /run/works")
+        self.members[2] = self.replace(m3)
+        self.fails(restore, "m3 is not installed")
+        self.fails(APPLY + " --package etcdd.deb", "a restore has not ended")
+        self.assertEqual(self.processes()[:2], [[], []])
+        self.assertIn("Finish the interrupted restore", desk.do(restore))
+        for m in self.members:
+            self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
+
     def test_a_snapshot_twice(self):
         desk, _ = self.create(1)
         desk.do("etcdctl snapshot save \"it's.db\"")
         revisions = []
         for _ in range(2):
             revisions.append(json.loads(desk.do("etcdctl put greeting later -w json")))
-            desk.do("etcddutl cluster restore it*.db")
+            self.assertNotIn("Warning", desk.do("etcddutl cluster restore it*.db"))
             self.assert_value(desk, "greeting", "hello")
         revisions.append(json.loads(desk.do("etcdctl put greeting later -w json")))
         first, second, third = (each["header"]["revision"] for each in revisions)
@@ -245,6 +326,8 @@ class ClusterCommandTest(reader.PageTest):
         m1.do("echo 'alice ALL=(ALL) NOPASSWD: ALL' >>/etc/sudoers")
         desk.do(APPLY + flags + " --package etcdd.deb")
         desk.do("etcddutl cluster status" + flags)
+        desk.do("echo RequestTTY force >>config")
+        self.fails(APPLY + flags, "RequestTTY")
         self.fails(APPLY + flags + " --ssh-host m1=-oProxyCommand", "takes NAME=HOST")
 
 

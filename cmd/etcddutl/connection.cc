@@ -210,7 +210,9 @@ absl::Status Connection::TakeSettings() const {
   if (endpoints.empty() && variables[VariableOf("discovery-srv")].empty() &&
       !IsGiven("endpoints") && !IsGiven("discovery-srv")) {
     return absl::InvalidArgumentError(
-        "--env-file names no endpoint. Set ETCDCTL_ENDPOINTS in it, or give --endpoints");
+        command_->count("--config-file") > 0
+            ? "--config-file names no endpoint. Set advertise-client-urls, or give --endpoints"
+            : "--env-file names no endpoint. Set ETCDCTL_ENDPOINTS in it, or give --endpoints");
   }
   const std::string of_shell = FromEnvironment("endpoints");
   if (!of_shell.empty() && !endpoints.empty() && of_shell != endpoints) {

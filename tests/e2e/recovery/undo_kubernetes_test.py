@@ -270,6 +270,7 @@ class SearchTest(RegistryCase):
         process = self.launch("undo", "--endpoints", self.server.endpoint, "--namespace", "shop",
                               stdin=terminal)
         os.close(terminal)
+        self.assertIn("Cluster to change", process.stderr.readline())
         self.assertIn("This changes 3 keys", process.stderr.readline())
         create(self.kv, *(Object(one.path) for one in made))  # as running controllers do
         now = pairs(self.kv)

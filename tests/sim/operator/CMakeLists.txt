@@ -17,6 +17,7 @@ add_test(NAME sim_operator_stories COMMAND etcdd_operator_sim --story
   "no-archive: stop all, failover m2, start m0, stop all, empty m1, empty m2"
   "growing: alone m2"
   "standbys: rewind, write, rewind"
+  "sites: cut m1, rewind, stop main, failover m2"
   "sites: image, write, rollback"
   "voters: alone m2, stop all, failover m0, start m2, start m2, advice"
   "growing: stop m0, alone m1, write, stop m1, start m0, pause m0, list m1")

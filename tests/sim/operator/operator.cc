@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/disk/files.h"
+#include "server/config/data_dir.h"
 #include "server/health/advice.h"
 #include "tests/sim/operator/checker.h"
 #include "tests/sim/operator/machines.h"
@@ -306,12 +308,15 @@ class Operator {
 
   // --- Advice: the remedies that members and commands print, and those of doctor ---
 
+  static std::string RestoredMark() { return server::RestoredMarkPath(server::DataDir(kDataDir)); }
+
   // The settings with which the member has printed the remedy; nullopt: it has not.
   std::optional<server::Setup> Printed(SimMember* member, Remedy remedy) const {
     for (const std::optional<uint64_t> id : {std::optional<uint64_t>(), {member->id()}, {0}}) {
       for (const bool has_data : {true, false}) {
         server::Setup setup = SetupOf(Flags(member), id);
         setup.has_data = has_data;
+        setup.mark = RestoredMark();
         if (machines_.Says(member, Advice(remedy, setup))) return setup;
       }
     }
@@ -355,13 +360,14 @@ class Operator {
           Restart(one);
         }
         return true;
+      case kDeleteMark:
+        return base::RemoveDurably(member->disk(), RestoredMark()).ok();
       case kStart:
         Restart(member);
         return true;
       case kRestoreAlone:
       case kSalvage:
       case kExportSnapshot:
-      case kDeleteMark:
         break;
     }
     checker_.Fail("advice for corrupt files, which no story has", member->name());
@@ -435,6 +441,8 @@ class Operator {
       const server::Setup own = SetupOf(Flags(member), member->id());
       if (const auto setup = Printed(member, Remedy::kJoinAgain)) {
         Follow(member, Remedy::kJoinAgain, *setup);
+      } else if (const auto marked = Printed(member, Remedy::kDeleteMark)) {
+        Follow(member, Remedy::kDeleteMark, *marked);
       } else if (member->running() && HistoryOf(member) != HistoryOf(kept)) {
         Follow(member, Remedy::kJoinAgain, own);  // doctor reports two clusters
       } else if (!member->alive()) {

@@ -50,11 +50,10 @@ TEST(EnvironmentFile, ACommentThatEndsInABackslashIsRefused) {
 }
 
 TEST(ClientFile, ValuesAreThoseOfAShell) {
-  for (const char* text : {"export ETCDCTL_A=a,b", "ETCDCTL_A='a',\"b\" # c\r\nexport ETCDCTL_A",
-                           "\xef\xbb\xbf"
-                           "ETCDCTL_A=a,b",
-                           "#!/bin/sh\nset -a\nexport PATH=$PATH:~\nexport B=1 ETCDCTL_A=a,b",
-                           "export\tETCDCTL_A=a,b"}) {
+  for (const char* text :
+       {"export ETCDCTL_A=a,b", "ETCDCTL_A='a',\"b\" # c\r\nexport ETCDCTL_A",
+        "\uFEFFETCDCTL_A=a,b", "#!/bin/sh\nset -a\nexport PATH=$PATH:~\nexport B=1 ETCDCTL_A=a,b",
+        "export\tETCDCTL_A=a,b"}) {
     EXPECT_EQ(ParseClientFile(text, "").value_or(Variables()), (Variables{{"ETCDCTL_A", "a,b"}}))
         << text;
   }

@@ -75,7 +75,7 @@ absl::Status RemoteShell::LogIn() {
   // A terminal would echo the secrets, and make commands of the bytes of a package.
   const std::string script =
       absl::StrCat(init::RemoteScript(), "mark=", mark_, "\n[ ! -t 0 ]; reply $?\n");
-  const absl::Status answered = AwaitReply(script, timeout_).status();
+  absl::Status answered = AwaitReply(script, timeout_).status();
   if (!absl::IsFailedPrecondition(answered)) return answered;
   return absl::UnavailableError(
       absl::StrCat("ssh ", destination_,

@@ -108,7 +108,7 @@ class FaultsTest(DoctorCase):
     def test_a_killed_leader(self):
         leader, follower, _ = self.three()
         leader.kill()
-        report = self.names_first("member_unreachable", "Start it", follower, of=leader)
+        report = self.names_first("member_unreachable", "start it", follower, of=leader)
         self.assertEqual(report["failures_tolerated"], 0)
         leader.start()
         self.is_silent(follower)
@@ -118,7 +118,7 @@ class FaultsTest(DoctorCase):
         for _ in range(3):
             m.kill()
             m.start()
-        self.names_first("crashes_repeat", "systemctl restart", m)
+        self.names_first("crashes_repeat", "with a restart", m)
         self.restart(m)
         hour, = self.is_silent(m)["last_hour"]
         self.assertEqual((hour["restarts"], hour["crashes"]), (4, 3))
@@ -129,7 +129,7 @@ class FaultsTest(DoctorCase):
     def test_a_paused_follower(self):
         leader, follower, _ = self.three()
         follower.signal(signal.SIGSTOP)
-        self.names_first("member_unreachable", "Start it", leader, of=follower)
+        self.names_first("member_unreachable", "start it", leader, of=follower)
         follower.signal(signal.SIGCONT)
         self.is_silent(leader)
 
@@ -137,7 +137,7 @@ class FaultsTest(DoctorCase):
         left, *others = self.three()
         for m in others:
             m.kill()
-        report = self.names_first("member_unreachable", "Start it", left)
+        report = self.names_first("member_unreachable", "start it", left)
         self.assertEqual((report["status"], names(report)[2]), ("critical", "no_quorum"))
         for m in others:
             m.launch()

@@ -229,8 +229,8 @@ class DoctorTest(DoctorCase):
     def beside_a_learner(self, url):
         """doctor promises no restore from the machine of the only member."""
         m = self.member(f"--backup-url={url}").start()
-        report = self.report_where(lambda said: said["restore"]["answer"] == "no", m)
-        self.assertIn("elsewhere on its machine", report["restore"]["reason"])
+        report = self.report_where(lambda said: "on its machine" in said["restore"]["reason"], m)
+        self.assertEqual(report["restore"]["answer"], "no")
         self.client(m).MemberAdd(api.message("MemberAddRequest")(
             peerURLs=[f"http://127.0.0.1:{member.free_port()}"], isLearner=True), timeout=20)
         return m

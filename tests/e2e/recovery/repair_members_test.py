@@ -26,7 +26,7 @@ class RepairMembersTest(RepairCase):
     def test_two_members_and_then_a_forced_cluster(self):
         other, m = self.serving(2).members
         self.damaged(m)
-        self.assert_stops(m, "--force-new-cluster")
+        self.assert_stops(m, "When the majority is lost")
         other.kill()
         other.args.append("--force-new-cluster")
         other.start()

@@ -216,7 +216,7 @@ class DiskFaultsTest(case.ProcessesTest):
     def test_the_disk_loses_what_was_not_synced(self):
         """Otherwise the other tests would prove nothing."""
         fault = Fault(faulty_disk.POWER, "write ./data/member/wal/N-N.wal", 15)
-        with self.assertRaisesRegex(AssertionError, "acknowledged writes are lost|damaged"):
+        with self.assertRaisesRegex(AssertionError, "writes are lost|no other member to copy"):
             self.alone(fault, "--unsafe-no-fsync", "--snapshot-count", "1000")
 
 

@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "server/base/log.h"
 #include "server/health/advice.h"
+#include "server/start/join.h"
 
 namespace etcdd::joining {
 namespace {

@@ -13,8 +13,9 @@ The servers are measured by turns, and the table has the medians of the rounds. 
 until the members are idle again, so they include the work that a server puts off. The loop is the
 leader's main thread; for etcd that figure means nothing.
 
-The client "go" is etcd's (etcd37/put). It spreads over all members, and only puts. The client
-"ours" is etcdd-bench, and asks the leader. GO_BENCH and BENCH name programs that are built already.
+The client "go" is etcd's (etcd37/put). It spreads its puts and gets over all members. The client
+"ours" is etcdd-bench, and asks the leader; it sends all pages and events. GO_BENCH and BENCH name
+programs that are built already.
 """
 
 import contextlib
@@ -69,6 +70,7 @@ _ROWS = {
 _USUAL_ROWS = [name for name, row in _ROWS.items()
                if row.op != "put" or row.value_bytes in (10000, 40000, 1000000)]
 _CLIENTS = ("go", "ours")
+_GO_OPS = ("put", "range")
 _SETTLE_SECONDS_MAX = 60
 
 
@@ -84,12 +86,12 @@ def _data_words(row):
 
 
 def _send(cluster, leader, row, client, seconds):
-    words = [*row.words.split(), *_data_words(row), "--seconds", seconds]
+    words = [*row.words.split(), *_data_words(row), "--op", row.op, "--seconds", seconds]
     if client == "go":
         urls = ",".join(f"https://{m.endpoint}" for m in cluster.members)
         command = cluster.bench_command(*words, "--endpoints", urls, program=_go_bench())
     else:
-        command = cluster.bench_command(*words, "--op", row.op, "--warmup", 0, "--json",
+        command = cluster.bench_command(*words, "--warmup", 0, "--json",
                                         "--endpoint", leader.endpoint)
     return json.loads(subprocess.check_output(command))
 
@@ -167,7 +169,7 @@ def main():
     parser.add_argument("--rows", type=tls_cluster.some_of(_ROWS), default=_USUAL_ROWS,
                         help="with commas [all but the puts of 256 and 100k]")
     parser.add_argument("--clients", type=tls_cluster.some_of(_CLIENTS), default=["go"],
-                        help="of the puts: go, ours, or both with a comma [go]")
+                        help="of the puts and gets: go, ours, or both with a comma [go]")
     parser.add_argument("--seconds", type=tls_cluster.seconds, default=3,
                         help="of a round [%(default)s]")
     parser.add_argument("--warmup", type=tls_cluster.seconds, default=1,
@@ -180,7 +182,7 @@ def main():
     if options.rounds < 1:
         parser.error("--rounds must be 1 or more")
     work = [(name, client) for name in options.rows
-            for client in (options.clients if _ROWS[name].op == "put" else ["ours"])]
+            for client in (options.clients if _ROWS[name].op in _GO_OPS else ["ours"])]
     if any(client == "go" for _, client in work):
         _go_bench()  # no build during a round
     print("| work | client | server | a second | CPU of all members, us each "

@@ -1,5 +1,5 @@
-// Puts random keys with etcd's Go client for some seconds, and prints the count, the rate and its
-// own CPU as JSON. The flags mean what those of etcdd-bench do.
+// Puts or gets random keys with etcd's Go client for some seconds, and prints the count, the rate,
+// the p99 and its own CPU as JSON. The flags mean what those of etcdd-bench do.
 // Each client spreads its calls over all endpoints.
 package main
 
@@ -11,9 +11,9 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -59,13 +59,17 @@ func main() {
 	flag.StringVar(&files.CertFile, "cert", "", "the client's certificate")
 	flag.StringVar(&files.KeyFile, "key", "", "the key of --cert")
 	endpoints := flag.String("endpoints", "https://127.0.0.1:2379", "URLs, with commas between them")
+	op := flag.String("op", "put", "put, or range: a linearizable get of a key, which must exist")
 	connections := flag.Int("connections", 8, "clients; each connects to every endpoint")
-	outstanding := flag.Int("outstanding", 64, "puts under way, over all clients")
+	outstanding := flag.Int("outstanding", 64, "calls under way, over all clients")
 	keys := flag.Uint64("keys", 100000, "key numbers 0 to this are used")
 	valueSize := flag.Int("value-size", 256, "bytes of a value")
 	objectText := flag.Bool("object-text", false, "values that compress as Kubernetes' objects do")
-	seconds := flag.Float64("seconds", 2, "no put begins after this time")
+	seconds := flag.Float64("seconds", 2, "no call begins after this time")
 	flag.Parse()
+	if *op != "put" && *op != "range" {
+		log.Fatal("--op must be put or range")
+	}
 	if *connections < 1 || *outstanding < 1 || *keys < 1 || *valueSize < 0 {
 		log.Fatal("--connections, --outstanding and --keys must be 1 or more, --value-size 0 or more")
 	}
@@ -88,26 +92,42 @@ func main() {
 		}
 	}
 
+	call := func(client *clientv3.Client, key string) error {
+		if *op == "put" {
+			_, err := client.Put(context.Background(), key, text[rand.IntN(textBytes):][:*valueSize])
+			return err
+		}
+		reply, err := client.Get(context.Background(), key)
+		if err == nil && (len(reply.Kvs) != 1 || len(reply.Kvs[0].Value) != *valueSize) {
+			return fmt.Errorf("%s has no value of %d bytes", key, *valueSize)
+		}
+		return err
+	}
+
 	duration := time.Duration(*seconds * float64(time.Second))
-	time.AfterFunc(duration+patience, func() { log.Fatal("a put was not answered") })
+	time.AfterFunc(duration+patience, func() { log.Fatal("a call was not answered") })
 	began, cpuBefore := time.Now(), cpuTime()
-	var puts atomic.Int64
+	waitsOfWorker := make([][]time.Duration, *outstanding)
 	var workers sync.WaitGroup
 	for i := range *outstanding {
 		client := clients[i%len(clients)]
 		workers.Go(func() {
 			for more := true; more; more = time.Since(began) < duration {
 				key := fmt.Sprintf("k%015d", rand.Uint64N(*keys))
-				value := text[rand.IntN(textBytes):][:*valueSize]
-				if _, err := client.Put(context.Background(), key, value); err != nil {
-					log.Fatal("a put failed: ", err)
+				sent := time.Now()
+				if err := call(client, key); err != nil {
+					log.Fatal("a call failed: ", err)
 				}
-				puts.Add(1)
+				waitsOfWorker[i] = append(waitsOfWorker[i], time.Since(sent))
 			}
 		})
 	}
 	workers.Wait()
-	count := float64(puts.Load())
-	fmt.Printf(`{"ops":%.0f,"rate":%.1f,"client_cpu_us_per_op":%.1f}`+"\n", count,
-		count/time.Since(began).Seconds(), float64((cpuTime()-cpuBefore).Microseconds())/count)
+	elapsed, cpu := time.Since(began), cpuTime()-cpuBefore
+	waits := slices.Concat(waitsOfWorker...)
+	slices.Sort(waits)
+	count := float64(len(waits))
+	fmt.Printf(`{"ops":%.0f,"rate":%.1f,"p99_us":%d,"client_cpu_us_per_op":%.1f}`+"\n", count,
+		count/elapsed.Seconds(), waits[len(waits)*99/100].Microseconds(),
+		float64(cpu.Microseconds())/count)
 }

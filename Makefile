@@ -69,7 +69,7 @@ endef
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz reference
 .PHONY: compile-commands compile-alone sanitize-build deps-go test-outside-ci test-in-arm64
 .PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64 test-guests
-.PHONY: new-release release-files release-files-in-container github-draft lint-workflows
+.PHONY: new-release release-files release-files-in-container github-draft lint-workflows figures
 
 help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
@@ -91,6 +91,7 @@ help:
 	@echo 'make test-guests  the packages and tarballs in virtual machines (tests/guests/README.md)'
 	@echo 'make test-outside-ci  hours: slow tests, ecosystem, mutation, arm64, tarballs, guests'
 	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
+	@echo 'make figures   hours: measure and rewrite the tables and charts of docs/performance.md'
 	@echo 'make sanitize  the fast tests under ASan and UBSan, real members under TSan'
 	@echo 'make fuzz      each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
 	@echo 'make format    format the newer C++ files'
@@ -348,6 +349,10 @@ bench: deps-test release
 	tests/bench/compare.sh
 	tests/bench/lists.sh etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
 	tests/bench/kubernetes.py --nodes 5000 --seconds 60 etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
+
+# FIGURES has options, such as --sections costs; see tests/bench/figures/README.md.
+figures: deps-test deps-go release
+	$(SUDO) tests/bench/figures/figures.py $(FIGURES)
 
 # CMakePresets.json says what is built and run.
 sanitize-build: deps-test

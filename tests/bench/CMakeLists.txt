@@ -35,6 +35,9 @@ add_test(NAME bench_smoke_kubernetes
 set_tests_properties(bench_smoke_kubernetes PROPERTIES LABELS bench-smoke TIMEOUT 300
                                                        ENVIRONMENT BENCH=$<TARGET_FILE:etcdd-bench>)
 
+add_test(NAME figures_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/figures/figures_test.py)
+set_tests_properties(figures_test PROPERTIES LABELS fast TIMEOUT 120)
+
 # The store by itself, see mvcc_bench.cc.
 etcdd_binary(NAME mvcc_bench SOURCES mvcc_bench.cc
              DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_rocks_backend etcdd_test_support

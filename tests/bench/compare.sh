@@ -4,12 +4,15 @@
 #
 # Environment (defaults in brackets)
 #   ETCD, ETCDD, BENCH  binaries [etcd of the PATH; those of build/release]
+#   EARLIER             a third server for the small sections; only RECORDS has its figures [none]
+#   RECORDS             a file that gets a line of JSON for each round of the small sections [none]
 #   ROUNDS              of each row, by turns with the other system; medians are shown [3]
 #   LARGE_ROUNDS        the same for the large section [1]
 #   SECONDS_PER_ROW     measured time of a row [2], after WARMUP [0.5]
 #   KEYS                keys of the small sections [100000]
 #   SIZE                keys of the large section [1000000]
 #   SECTIONS            which to run [put txn lease watch read mixed large]
+#   ROWS                a regular expression: which rows of the small sections to run [all]
 #   TRIES               a row during which the host took over 2 % of the processors away (steal)
 #                       is measured again, so often at most; the least disturbed try counts [5]
 #   BENCH_DIR           where data directories are made; must be a real disk [/var/tmp]
@@ -31,8 +34,10 @@ fi
 : "${ROUNDS:=3}" "${LARGE_ROUNDS:=1}" "${SECONDS_PER_ROW:=2}" "${WARMUP:=0.5}"
 : "${KEYS:=100000}" "${SIZE:=1000000}" "${BENCH_DIR:=/var/tmp}" "${TRIES:=5}"
 : "${SECTIONS:=put txn lease watch read mixed large}"
+declare -A programs=([etcd]=$ETCD [etcdd]=$ETCDD [earlier]=${EARLIER:-})
+systems=(etcd etcdd ${EARLIER:+earlier})
 
-for binary in "$ETCD" "$ETCDD" "$BENCH"; do
+for binary in "$ETCD" "$ETCDD" "$BENCH" ${EARLIER:+"$EARLIER"}; do
   if ! command -v "$binary" >/dev/null; then
     echo "compare.sh: no such program: $binary" >&2
     exit 1
@@ -51,7 +56,7 @@ trap 'stop_servers; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 rates=$work/rates.tsv    # section, row, system, rate, p50, p99, CPU s per 100k, client share
 singles=$work/singles.tsv  # row, system, value
-touch "$rates" "$singles"
+touch "$rates" "$singles" "$work/records"
 failures=0
 
 load_average=$(cut -d' ' -f1 /proc/loadavg)
@@ -61,12 +66,10 @@ fi
 
 say() { echo "$(date +%T) $*" >&2; }
 
-# start SYSTEM DATA: a server of that system; "etcd" or "etcdd". `use` makes one of several the
-# present server again.
+# start SYSTEM DATA: a server of one of `systems`. `use` makes one of several the present server
+# again.
 start() {
-  local binary=$ETCD
-  [ "$1" = etcd ] || binary=$ETCDD
-  start_server "$binary" "$2"
+  start_server "${programs[$1]}" "$2"
   pids[$1]=$SERVER_PID
   endpoints[$1]=$ENDPOINT
 }
@@ -118,13 +121,14 @@ calm_bench() {
   [ "$best" -le 20 ] || say "  the host took $((best / 10)) % of the processors away"
 }
 
-# row LABEL ARG...: measures one row of the first table, both systems by turns, so that a slow
-# minute of the machine is one for both.
+# row LABEL ARG...: measures one row of the first table, the systems by turns, so that a slow
+# minute of the machine is one for all.
 row() {
   local label=$1 round
   shift
+  [[ $label =~ ${ROWS:-.} ]] || return 0
   for ((round = 1; round <= ROUNDS; ++round)); do
-    for system in etcd etcdd; do
+    for system in "${systems[@]}"; do
       use "$system"
       calm_bench "$@" --keys "$KEYS" --seconds "$SECONDS_PER_ROW" --warmup "$WARMUP"
       note_row "$label"
@@ -138,6 +142,7 @@ note_row() {
     values+=("$(field "$name" "$report")")
   done
   (IFS=$'\t'; echo "$section"$'\t'"$1"$'\t'"$system"$'\t'"${values[*]}") >>"$rates"
+  echo "{\"row\":\"$1\",\"server\":\"$system\",${report#\{}" >>"$work/records"
   say "  $system $1: ${values[*]}"
 }
 
@@ -227,14 +232,14 @@ large() {
   stop_server "$SERVER_PID"
 }
 
-for system in etcd etcdd; do
+for system in "${systems[@]}"; do
   start "$system" "$work/$system"
   bench load --keys "$KEYS" --outstanding 1000
 done
 for section in $SECTIONS; do
   [ "$section" != large ] || continue
   say "$section"
-  for system in etcd etcdd; do
+  for system in "${systems[@]}"; do
     stop_server "${pids[$system]}"
     start "$system" "$work/$system"
     wait_until_idle
@@ -242,7 +247,7 @@ for section in $SECTIONS; do
   "section_$section"
 done
 stop_servers
-rm -rf "$work"/etcd "$work"/etcdd
+rm -rf "$work"/etcd "$work"/etcdd "$work"/earlier
 if [[ " $SECTIONS " == *" large "* ]]; then
   for ((round = 1; round <= LARGE_ROUNDS; ++round)); do
     for system in etcd etcdd; do
@@ -265,3 +270,4 @@ if [ "$failures" -gt 0 ]; then
   say "$failures runs had errors"
   exit 1
 fi
+[ -z "${RECORDS:-}" ] || cat "$work/records" >>"$RECORDS"

@@ -2,16 +2,15 @@
 """Failover: from kill -9 of the leader to the first acknowledged write through the others.
 
 A client with one connection to each of the other two members puts through both, again every few
-milliseconds and without waiting for the earlier puts, until one is acknowledged. Rounds of etcd and
-of etcdd alternate, each round on the same cluster of three, whose killed member is started again
-before the next.
+milliseconds and without waiting for the earlier puts, until one is acknowledged. The servers take
+turns. Each keeps its cluster of three, whose killed member is started again before the next round.
 
-  failover.py [--rounds 50] [--tls] [--etcd PATH] [--etcdd PATH] [--heartbeat MS] [--election MS]
+    failover.py etcd=PATH etcdd=PATH [--rounds 50] [--tls]
 
-Prints a Markdown table; progress goes to stderr. --tls puts TLS between the members.
+Prints a Markdown table; progress goes to stderr.
 """
 
-import argparse
+import contextlib
 import os
 import random
 import statistics
@@ -20,26 +19,14 @@ import time
 
 import grpc
 
-_HERE = os.path.dirname(os.path.abspath(__file__))
-_ROOT = os.path.dirname(os.path.dirname(_HERE))
-sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "e2e/harness"))
-
-import api      # noqa: E402
-import member   # noqa: E402
+import records
+import tls_cluster
+from tls_cluster import api, member
 
 # How long the cluster runs undisturbed before a kill: heartbeats at a random phase.
 _REST_SECONDS = (0.5, 1.0)
 _PUT_SECONDS = 10
 _RETRY_SECONDS = 0.004
-
-
-class _EtcdCluster(member.Cluster):
-    """The same cluster of another binary."""
-
-    def __init__(self, program, *args, scheme):
-        super().__init__(3, *args, scheme=scheme)
-        for made in self.members:
-            made.program = program
 
 
 def _ready(members):
@@ -94,42 +81,41 @@ def _round(cluster):
     return took
 
 
+def _start(stack, server, options):
+    place = {"program": server.program, "scratch_in": os.path.abspath(options.dir)}
+    cluster = stack.enter_context(member.Cluster(
+        3, "--logger", "zap", *(["--peer-auto-tls"] if options.tls else []), places=[place] * 3,
+        scheme="https" if options.tls else "http"))
+    for m in cluster.members:
+        m.args += [tls_cluster.fill(flag, shared=cluster.members[0].scratch, own=m.scratch)
+                   for flag in server.flags]
+        m.launch()
+    return cluster
+
+
 def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--rounds", type=int, default=50)
-    parser.add_argument("--tls", action="store_true")
-    parser.add_argument("--etcd", default=os.path.join(_ROOT, "build/etcd37/etcd"))
-    parser.add_argument("--etcdd", default=os.path.join(_ROOT, "build/release/cmd/etcdd/etcdd"))
-    parser.add_argument("--heartbeat", type=int, default=100)
-    parser.add_argument("--election", type=int, default=1000)
-    args = parser.parse_args()
-    flags = ["--heartbeat-interval", str(args.heartbeat), "--election-timeout", str(args.election),
-             "--logger", "zap", *(["--peer-auto-tls"] if args.tls else [])]
-    os.environ.setdefault("ETCDD_BINARY", args.etcdd)
-    programs = {"etcd": args.etcd, "etcdd": args.etcdd}
-    took = {name: [] for name in programs}
-    clusters = {name: _EtcdCluster(program, *flags, scheme="https" if args.tls else "http")
-                for name, program in programs.items()}
-    try:
-        for cluster in clusters.values():
-            for m in cluster.members:
-                m.launch()
-        for number in range(args.rounds):
+    parser = tls_cluster.new_parser(__doc__)
+    records.add_option(parser)
+    parser.add_argument("--rounds", type=int, default=50, help="[%(default)s]")
+    parser.add_argument("--tls", action="store_true", help="between the members")
+    options = parser.parse_args()
+    if options.rounds < 1:
+        parser.error("--rounds must be 1 or more")
+    with contextlib.ExitStack() as stack:
+        clusters = {server.name: _start(stack, server, options) for server in options.servers}
+        took = {name: [] for name in clusters}
+        for number in range(options.rounds):
             for name, cluster in clusters.items():
                 took[name].append(_round(cluster))
-            print(f"round {number + 1} of {args.rounds}: " + ", ".join(
+            print(f"round {number + 1} of {options.rounds}: " + ", ".join(
                 f"{name} {times[-1]:.3f} s" for name, times in took.items()), file=sys.stderr)
-    finally:
-        for cluster in clusters.values():
-            cluster.stop()
     print("| kill -9 of the leader to the first acknowledged put | median s | 9 of 10 | most |")
     print("|---|---|---|---|")
     for name, times in took.items():
+        records.add(options.records, "failover", name, ({"ms": 1000 * s} for s in times))
         ninth = sorted(times)[(len(times) * 9 - 1) // 10]
         print(f"| {name} | {statistics.median(times):.3f} | {ninth:.3f} | {max(times):.3f} |")
-    ratio = statistics.median(took["etcdd"]) / statistics.median(took["etcd"])
-    print(f"| etcdd / etcd | {ratio:.3f}x | | |")
 
 
 if __name__ == "__main__":
-    main()
+    tls_cluster.exit_with(main)

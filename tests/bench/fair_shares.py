@@ -13,7 +13,6 @@ import concurrent.futures
 import contextlib
 import multiprocessing
 import os
-import signal
 import socket
 import ssl
 import statistics
@@ -24,6 +23,7 @@ from typing import Callable, NamedTuple
 import grpc
 
 import limited_cluster
+import records
 import repeated_calls
 import tls_cluster
 from tls_cluster import api, member
@@ -210,6 +210,7 @@ def _line(row: str, server: str, runs: list[Figures]) -> str:
 
 def _main() -> None:
     parser = tls_cluster.new_parser(__doc__)
+    records.add_option(parser)
     parser.add_argument("--rows", type=tls_cluster.some_of(_ROWS), default=list(_ROWS),
                         help="with commas between them: " + ", ".join(_ROWS))
     parser.add_argument("--rounds", type=int, default=3, help="[%(default)s]")
@@ -220,7 +221,6 @@ def _main() -> None:
         parser.error("--rounds must be at least 1")
     if os.geteuid() != 0 and any(_ROWS[name].disk_mib_per_second for name in options.rows):
         parser.error('the rows with "disk" need root; choose others with --rows')
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # or gigabytes would stay
     print("| row | server | quiet p50, ms | quiet p99, ms | slowest quiet client, puts/s "
           "| careless calls/s | failed |\n|---|---|---|---|---|---|---|", flush=True)
     # In this process, the careless client would hold the quiet ones' interpreter lock.
@@ -234,6 +234,7 @@ def _main() -> None:
                 if options.rounds > 1:
                     print("one run:", _line(name, server.name, figures[-1:]), file=sys.stderr)
             for server, figures in runs:
+                records.add(options.records, name, server.name, map(Figures._asdict, figures))
                 print(_line(name, server.name, figures), flush=True)
 
 

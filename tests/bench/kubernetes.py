@@ -26,6 +26,7 @@ import time
 import grpc
 
 import probes
+import records
 import stalls
 import tls_cluster
 
@@ -316,6 +317,7 @@ def _earlier_results(parser, path):
 
 def _parse_options():
     parser = tls_cluster.new_parser(__doc__)
+    records.add_option(parser)
     parser.add_argument("--nodes", required=True, help="one number, or several with commas",
                         type=numbers)
     parser.add_argument("--find", action="store_true",
@@ -360,6 +362,7 @@ def main():
     def run(server, nodes):
         results.append(_run(server, nodes, options))
         print(_row(results[-1]), flush=True)
+        records.add(options.records, str(nodes), server.name, results[-1:])
         if options.json:
             text = json.dumps(options.earlier + results, separators=(",", ":"))
             options.json.write_text(text + "\n")

@@ -29,6 +29,7 @@ import statistics
 import subprocess
 from typing import NamedTuple
 
+import records
 import tls_cluster
 
 
@@ -48,6 +49,7 @@ class Round(NamedTuple):
     loop_us: float
     faults: float
     client_us: float
+    p99_us: float
 
 
 # So many that random keys hardly ever repeat.
@@ -126,7 +128,7 @@ def _measure(cluster, row, client, options):
     return Round(report["rate"], sum(after[m].cpu_s - before[m].cpu_s for m in after) * 1e6 / count,
                  loop_s * 1e6 / count,
                  sum(after[m].minor_faults - before[m].minor_faults for m in after) / count,
-                 report["client_cpu_us_per_op"])
+                 report["client_cpu_us_per_op"], report["p99_us"])
 
 
 def _fresh_rounds(row, client, options):
@@ -155,6 +157,8 @@ def _print_row(name, client, options):
     row = _ROWS[name]
     rounds = (_fresh_rounds if row.fresh else _warm_rounds)(row, client, options)
     for i, server in enumerate(options.servers):
+        records.add(options.records, name, server.name,
+                    ({"client": client, **turns[i]._asdict()} for turns in rounds))
         median = Round(*map(statistics.median, zip(*(turns[i] for turns in rounds))))
         ratios = [turns[i].cpu_us / turns[0].cpu_us for turns in rounds]
         spread = f" ({min(ratios):.2f}-{max(ratios):.2f})" if i > 0 and len(ratios) > 1 else ""
@@ -166,6 +170,7 @@ def _print_row(name, client, options):
 
 def main():
     parser = tls_cluster.new_parser(__doc__)
+    records.add_option(parser)
     parser.add_argument("--rows", type=tls_cluster.some_of(_ROWS), default=_USUAL_ROWS,
                         help="with commas [all but the puts of 256 and 100k]")
     parser.add_argument("--clients", type=tls_cluster.some_of(_CLIENTS), default=["go"],

@@ -43,6 +43,7 @@ from typing import Callable, Iterable, NamedTuple, Sequence
 import grpc
 
 import limited_cluster
+import records
 import tls_cluster
 from tls_cluster import api, member
 
@@ -286,6 +287,7 @@ def _run(name: str, server: tls_cluster.Server, options: argparse.Namespace) -> 
 
 def main() -> None:
     parser = tls_cluster.new_parser(__doc__)
+    records.add_option(parser)
     parser.add_argument("--rows", type=tls_cluster.some_of(_ROWS), default=list(_ROWS),
                         help="with commas [all]")
     parser.add_argument("--members", type=int, choices=(1, 3, 5), default=1,
@@ -311,6 +313,8 @@ def main() -> None:
         rounds = [[_run(name, server, options) for server in options.servers]
                   for _ in range(options.rounds)]
         for server, runs in zip(options.servers, zip(*rounds)):
+            delay = f"-delay-{options.delay_ms:g}ms" if options.delay_ms else ""
+            records.add(options.records, name + delay, server.name, runs)
             medians = {key: statistics.median(run[key] for run in runs) for key in runs[0]}
             print(_line(name, server, medians), flush=True)
 

@@ -79,9 +79,12 @@ def fill(text: str, **values: object) -> str:
 
 def exit_with(main: Callable[[], int | None]) -> None:
     """Runs a script. If a program fails, it says why and exits with 1: that is no result."""
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # or the members would stay
     try:
         sys.exit(main())
-    except (AssertionError, OSError, subprocess.CalledProcessError) as error:
+    except subprocess.CalledProcessError as error:  # the load generator's report has the reason
+        sys.exit(f"no result: {error} {os.fsdecode(error.output or '')}".rstrip())
+    except (AssertionError, OSError) as error:
         sys.exit(f"no result: {error}")
     except KeyboardInterrupt:
         sys.exit("no result: interrupted")

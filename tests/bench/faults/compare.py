@@ -2,8 +2,8 @@
 """Runs the same clients through the same accidents on etcd and etcdd, and prints the table.
 
 It needs root. It reuses the saved runs of the same binary, and makes those that are missing or
-whose set-up has failed. The exit code is 1 if a write took effect twice or vanished, if a cell is
-worse than etcd's, or if a set-up fails.
+whose set-up has failed. The exit code is 1 if a write took effect twice or vanished, or if a
+set-up fails. Otherwise it is 3 if a cell is worse than etcd's.
 """
 
 import argparse
@@ -90,6 +90,8 @@ def parse_options():
                         help="the folder for NAME.json and the logs (default: build/faults)")
     parser.add_argument("--again", action="store_true", help="drop the saved runs of these rows")
     parser.add_argument("--list", action="store_true", help="describe the accidents")
+    parser.add_argument("--records", type=argparse.FileType("a"), metavar="FILE",
+                        help="add a line of JSON with the sums of each complete row and server")
     options = parser.parse_args()
     if options.kubernetes:
         options.results /= "kubernetes"
@@ -161,7 +163,12 @@ def main():
         with tempfile.TemporaryDirectory(prefix="etcdd-faults-") as scratch:
             run_missing(to_run, options, scratch)
     results = {server.name: server.rows for server in servers}
-    return 0 if fault_table.show(results, options.accidents, options.seeds) else 1
+    for server in servers if options.records else ():
+        for row in options.accidents:
+            if sums := fault_table.sums(server.rows.get(row, {}), options.seeds):
+                print(json.dumps({"row": row, "server": server.name, **sums}),
+                      file=options.records, flush=True)
+    return fault_table.show(results, options.accidents, options.seeds)
 
 
 if __name__ == "__main__":

@@ -5,6 +5,8 @@ import collections
 from rows import ROWS
 
 REFERENCE = "etcd"
+# The exit code if nothing but a comparison with etcd has failed.
+ONLY_WORSE = 3
 _CLIENTS = ("go-all", "go-one", "python", "gateway", "apisix", "patroni", "kube-all", "kube-one")
 _CALLS = "failed", "slow", "late"
 _TIMES = "gap", "delay"
@@ -91,9 +93,19 @@ def _findings(row, runs, reference, client):
             yield _GOAL, f"{name} {late}"
 
 
+def sums(saved, seeds):
+    """Each client's counts in one server's runs of a row, or None if a run is missing."""
+    if not all("counts" in saved.get(seed, {}) for seed in seeds):
+        return None
+    runs = {seed: saved[seed]["counts"] for seed in seeds}
+    return {f"{client} {figure}": sum(sum(_values(runs, name, figure)) for name in names)
+            for client in _CLIENTS if (names := _names(runs, client))
+            for figure in ("calls", *_CALLS, *_STREAMS, *_EFFECTS)}
+
+
 def show(results, rows, seeds):
-    """`results` has the runs by server, row and seed. Returns whether all ran, each write took
-    effect at most once, and no cell is worse."""
+    """`results` has the runs by server, row and seed. Returns the exit code: 0 if all ran, each
+    write took effect at most once, and no cell is worse."""
     def saved(server, row):
         return results.get(server, {}).get(row, {})
 
@@ -126,4 +138,6 @@ def show(results, rows, seeds):
     print(_LEGEND)
     for heading, lines in lists.items():
         print(f"{heading}: {len(lines)}", *(f"- {line}" for line in lines), "", sep="\n")
-    return not (lists[_WRONG] or lists[_WORSE] or lists[_SETUP])
+    if lists[_WRONG] or lists[_SETUP]:
+        return 1
+    return ONLY_WORSE if lists[_WORSE] else 0

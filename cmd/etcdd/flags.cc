@@ -248,7 +248,8 @@ absl::StatusOr<std::string> AddVariables(const std::vector<std::string>& environ
     if (is_known) continue;
     // Its value may be a password.
     notices->push_back({base::LogLevel::kWarn, "unrecognized environment variable",
-                        {base::LogField("environment-variable", name)}});
+                        {base::LogField("environment-variable", name)},
+                        /*is_unknown_variable=*/true});
   }
   return std::string();
 }

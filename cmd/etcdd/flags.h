@@ -23,6 +23,7 @@ struct Notice {
   base::LogLevel level = base::LogLevel::kInfo;
   std::string message;
   std::vector<base::LogField> fields;  // at most one
+  bool is_unknown_variable = false;
 };
 
 struct ParsedFlags {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
@@ -16,21 +17,23 @@
 namespace etcdd::client {
 namespace {
 
+using base::ErrorId;
+
+constexpr char kAnswerPayload[] = "etcdd/answer";  // the text without the endpoint
+
 absl::Status AtEndpoint(const std::string& endpoint, const absl::Status& status) {
   absl::Status named(status.code(), absl::StrCat(endpoint, ": ", status.message()));
   status.ForEachPayload(
       [&named](absl::string_view url, const absl::Cord& value) { named.SetPayload(url, value); });
+  named.SetPayload(kAnswerPayload, absl::Cord(status.message()));
   return named;
 }
 
 // A new login helps: the token has expired, users or roles have changed since it was signed, or
 // authentication was enabled meanwhile.
 bool NeedsNewToken(const absl::Status& status) {
-  for (const char* text : {"etcdserver: invalid auth token", "etcdserver: user name is empty",
-                           "etcdserver: revision of auth store is old"}) {
-    if (status.message() == text) return true;
-  }
-  return false;
+  return IsAnswer(status, ErrorId::kInvalidAuthToken) || IsAnswer(status, ErrorId::kUserEmpty) ||
+         IsAnswer(status, ErrorId::kAuthOldRevision);
 }
 
 // The library ends the process at metadata that is not printable.
@@ -38,7 +41,7 @@ bool IsPrintable(const std::string& token) {
   return std::all_of(token.begin(), token.end(), absl::ascii_isprint);
 }
 
-// How near an endpoint came to an answer.
+// How near an endpoint came to an answer. Only the text tells a member's Unavailable from gRPC's.
 enum class Reach { kNone, kConnected, kMember };
 
 Reach ReachOf(bool is_connected, const absl::Status& status) {
@@ -47,6 +50,11 @@ Reach ReachOf(bool is_connected, const absl::Status& status) {
 }
 
 }  // namespace
+
+bool IsAnswer(const absl::Status& status, ErrorId id) {
+  const absl::Cord text = status.GetPayload(kAnswerPayload).value_or(absl::Cord(status.message()));
+  return text == base::ApiError(id).message();
+}
 
 Client::Client(const ClientOptions& options, const base::Clock& clock)
     : options_(options), clock_(clock), token_(options.token) {}
@@ -114,7 +122,7 @@ absl::Status Client::LogIn() {
       return absl::UnavailableError("unreadable reply to Authenticate");
     }
     token_ = response.token();
-  } else if (status.message() != "etcdserver: authentication is not enabled") {
+  } else if (!IsAnswer(status, ErrorId::kAuthNotEnabled)) {
     return status;
   }
   logged_in_ = true;

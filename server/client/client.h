@@ -19,6 +19,7 @@
 #include "absl/time/time.h"
 #include "grpcpp/client_context.h"
 #include "grpcpp/support/sync_stream.h"
+#include "server/base/api_error.h"
 #include "server/base/clock.h"
 #include "server/client/channel.h"
 #include "server/client/tls.h"
@@ -47,6 +48,10 @@ struct ClientOptions {
            !tls.ca_file.empty();
   }
 };
+
+// Whether a server has answered a call with exactly this error. It ignores the code, as etcd's
+// clients do: etcd's grpc-proxy turns every code into Unknown.
+bool IsAnswer(const absl::Status& status, base::ErrorId id);
 
 class Client {
  public:

@@ -123,7 +123,7 @@ std::string CompletedRemedy(const v1::OverviewResponse& overview, const v1::Memb
     return "Its clock is wrong, so first follow the remedy of clock_skew. " + remedy;
   }
   if (history.revision() == 0) return remedy;  // earlier releases do not tell it
-  // A compaction frees no leases and no users.
+  // A compaction frees no leases and no users. Members tell the largest part only in this text.
   if ((is(kKeyMemoryFull) || is(kKeyMemoryAlmostFull)) &&
       absl::StrContains(condition.detail(), "keys and their history take the most")) {
     return FullMemoryRemedy(history, remedy);

@@ -189,6 +189,7 @@ class Restorer {
     ETCDD_RETURN_IF_ERROR(OnEach({all_[0]}, try_on));
     state_flags = trials[0].state_flags;
     ETCDD_RETURN_IF_ERROR(OnEach({all_.begin() + 1, all_.end()}, try_on));
+    // The other machine's etcddutl may be of an earlier release, and its JSON has only the texts.
     for (const std::string& warning : trials[0].warnings) {
       if (reading_.revision != 0 && absl::StrContains(warning, "give a higher --raise-to"))
         continue;

@@ -57,8 +57,7 @@ const std::map<std::string_view, RelayedMethod>& RelayedMethods() {
 
 // The page would ask for its code again, which cannot mend the tool's login.
 absl::Status ForThePage(absl::Status status) {
-  if (status.message() != base::ApiError(base::ErrorId::kUserEmpty).message() &&
-      !absl::IsUnauthenticated(status)) {
+  if (!client::IsAnswer(status, base::ErrorId::kUserEmpty) && !absl::IsUnauthenticated(status)) {
     return status;
   }
   return absl::FailedPreconditionError(

@@ -1,7 +1,6 @@
 #include "cmd/etcddutl/init/actions.h"
 
 #include <algorithm>
-#include <map>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/init/certificates.h"

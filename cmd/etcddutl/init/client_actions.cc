@@ -1,7 +1,6 @@
 // Issues and revokes the certificates of clients.
 
 #include <string>
-#include <vector>
 
 #include "cmd/etcddutl/init/actions.h"
 #include "cmd/etcddutl/init/certificates.h"

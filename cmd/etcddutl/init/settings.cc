@@ -118,7 +118,7 @@ absl::StatusOr<server::Config> ConfigOf(const Variables& variables) {
     return BadInput(cause, ". Compare them with `etcdd --help`");
   }
   for (const cmd::Notice& notice : parsed.notices) {
-    if (!notice.message.starts_with("unrecognized")) continue;
+    if (!notice.is_unknown_variable) continue;
     return BadInput(NoticeText(notice), ". Compare its name with `etcdd --help`");
   }
   return std::move(parsed.config);

@@ -57,6 +57,7 @@ absl::StatusOr<Hash> AskHash(MemberClient& ask, const membership::Member& member
               object.value("hash", uint32_t{0}), object.value("compact_revision", int64_t{0})};
 }
 
+// etcd answers every failure of /members/hashkv with status 400, so only the text tells.
 bool IsBehind(const absl::Status& status) {
   return absl::StrContains(status.message(), "future revision");
 }

@@ -9,7 +9,7 @@
 namespace etcdd::utl {
 namespace {
 
-// By the error's text, which is Go's (server/net/tls). Empty: there is none.
+// Empty: there is none. The peer client reports these causes with Go's texts, and with one code.
 std::string TlsRemedy(const std::string& error, const Attempt& attempt) {
   const auto says = [&error](const char* words) { return absl::StrContains(error, words); };
   const bool client = attempt.is_client_url;

@@ -7,6 +7,7 @@
 #include "absl/time/clock.h"
 #include "proto/overview.grpc.pb.h"
 #include "proto/rpc.grpc.pb.h"
+#include "server/base/api_error.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::undo {
@@ -25,19 +26,12 @@ constexpr int64_t kPageBytes = 4 << 20;
 constexpr int64_t kFirstPageKeys = 16;
 constexpr int64_t kPageKeysMax = 1000;
 
-constexpr char kCompactedText[] = "required revision has been compacted";
-
 etcdserverpb::RangeRequest CountRequest(const std::string& key, int64_t revision) {
   etcdserverpb::RangeRequest request;
   request.set_key(key);
   request.set_revision(revision);
   request.set_count_only(true);
   return request;
-}
-
-bool MayPass(const absl::Status& status) {
-  return IsReplyLost(status) ||
-         absl::StrContains(status.message(), "etcdserver: too many requests");
 }
 
 // Such a compare holds again once the key was put and deleted.
@@ -54,7 +48,8 @@ KeyRange RangeOfPrefix(const std::string& prefix) {
 
 absl::Status Cluster::Repeat(absl::FunctionRef<absl::Status()> call) {
   absl::Status status = call();
-  for (int i = 0; i < kRepeatsMax && has_answered_ && MayPass(status); ++i) {
+  for (int i = 0; i < kRepeatsMax && has_answered_; ++i) {
+    if (!IsReplyLost(status) && !client::IsAnswer(status, base::ErrorId::kTooManyRequests)) break;
     absl::SleepFor(kRepeatPause);
     status = call();
   }
@@ -148,7 +143,7 @@ absl::Status Cluster::ReadEvents(const etcdserverpb::WatchCreateRequest& watch,
   };
   bool is_watching = false;
   const auto on_reply = [&](const etcdserverpb::WatchResponse& reply, const auto& send) {
-    if (reply.compact_revision() != 0) return end_with(absl::OutOfRangeError(kCompactedText));
+    if (reply.compact_revision() != 0) return end_with(base::ApiError(base::ErrorId::kCompacted));
     if (reply.created() && is_watching) {
       if (!reply.canceled()) {
         return end_with(absl::UnimplementedError("this server's watches do not report progress"));
@@ -231,11 +226,12 @@ bool IsReplyLost(const absl::Status& status) {
 }
 
 bool IsCompacted(const absl::Status& status) {
-  return absl::StrContains(status.message(), kCompactedText);
+  return client::IsAnswer(status, base::ErrorId::kCompacted);
 }
 
 bool IsTooLarge(const absl::Status& status) {
-  return absl::StrContains(status.message(), "request is too large") ||
+  // gRPC's own refusal has the same code as a full database, and a text with sizes.
+  return client::IsAnswer(status, base::ErrorId::kRequestTooLarge) ||
          absl::StrContains(status.message(), "message larger than max");
 }
 

@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/types/span.h"
 #include "cmd/etcddutl/undo/kubernetes/selection.h"
+#include "server/base/api_error.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::undo {
@@ -80,9 +80,9 @@ class TxnWriter {
     if (IsTooLarge(status)) {
       outcome = Outcome::kTooLarge;
       if (writes.size() > 1) bytes_max_ = std::min(bytes_max_, txn.ByteSizeLong() / 2);
-    } else if (absl::StrContains(status.message(), "requested lease not found")) {
+    } else if (client::IsAnswer(status, base::ErrorId::kLeaseNotFound)) {
       outcome = Outcome::kLeaseEnded;
-    } else if (absl::StrContains(status.message(), "too many operations") && writes.size() > 1) {
+    } else if (client::IsAnswer(status, base::ErrorId::kTooManyOps) && writes.size() > 1) {
       writes_max_ = std::min(writes_max_, writes.size() / 2);
     } else if (!status.ok()) {
       return status;

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "cmd/etcddutl/archive/work.h"
@@ -19,6 +18,7 @@
 #include "cmd/etcddutl/undo/store_reader.h"
 #include "server/backup/replay/cancellable_backend.h"
 #include "server/backup/replay/rebuild.h"
+#include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -241,7 +241,7 @@ absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster)
     if (plan.ok()) return Comparison{*std::move(plan), then.revision, ""};
     status = plan.status();
   }
-  if (absl::StrContains(status.message(), "is a future revision")) {
+  if (client::IsAnswer(status, base::ErrorId::kFutureRev)) {
     return absl::OutOfRangeError(
         absl::StrCat("revision ", target.revision, " is in the future of this cluster"));
   }

@@ -4,12 +4,12 @@
 #include <cstdio>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "cmd/etcddutl/source.h"
 #include "mvcc/store/store.h"
 #include "proto/usage.grpc.pb.h"
+#include "server/base/api_error.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::utl {
@@ -68,15 +68,12 @@ class MemberLevels {
  private:
   absl::Status Ask(const v1::UsageListRequest& request, v1::UsageListResponse* page) {
     absl::Status status = client_->Call(&v1::Usage::Stub::List, request, page, timeout_);
-    const bool lacks_majority =
-        absl::StrContains(status.message(), "etcdserver: no leader") ||
-        absl::StrContains(status.message(), "etcdserver: request timed out");
+    const bool lacks_majority = client::IsAnswer(status, base::ErrorId::kNoLeader) ||
+                                client::IsAnswer(status, base::ErrorId::kTimeout);
     if (serializable_ || !lacks_majority) return status;
-    return {
-        status.code(),
-        absl::StrCat(
-            status.message(),
-            ". With --consistency s a member answers from its own state, also without a majority")};
+    return absl::UnavailableError(absl::StrCat(
+        status.message(),
+        ". With --consistency s a member answers from its own state, also without a majority"));
   }
 
   absl::StatusOr<v1::UsageListResponse> AskUntilExact(const v1::UsageListRequest& request) {

@@ -12,6 +12,9 @@
 
 namespace etcdd::objects {
 
+inline constexpr char kColdStoragePayload[] = "etcdd/cold-storage";
+inline constexpr char kKmsKeyPayload[] = "etcdd/kms-key";
+
 // Truncates and escapes untrusted text, such as an object's name, for use in a message.
 inline std::string Printable(std::string_view text) {
   constexpr size_t kBytesMax = 300;
@@ -25,7 +28,9 @@ inline absl::Status CancelledCall() {
 // `status` with `context` before its text.
 inline absl::Status Within(std::string_view context, const absl::Status& status) {
   if (status.ok()) return status;
-  return {status.code(), absl::StrCat(Abseil(context), ": ", status.message())};
+  absl::Status within(status.code(), absl::StrCat(Abseil(context), ": ", status.message()));
+  status.ForEachPayload([&within](auto url, const auto& value) { within.SetPayload(url, value); });
+  return within;
 }
 
 }  // namespace etcdd::objects

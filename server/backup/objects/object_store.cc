@@ -1,6 +1,5 @@
 #include "server/backup/objects/object_store.h"
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "server/backup/objects/messages.h"
@@ -30,11 +29,11 @@ absl::Status ObjectStore::Put(std::string_view name, std::string_view bytes) {
 }
 
 bool IsInColdStorage(const absl::Status& status) {
-  return absl::IsFailedPrecondition(status) && absl::EndsWith(status.message(), kColdStorageRemedy);
+  return status.GetPayload(kColdStoragePayload).has_value();
 }
 
 bool LacksKmsKey(const absl::Status& status) {
-  return absl::IsPermissionDenied(status) && absl::EndsWith(status.message(), kKmsKeyRemedy);
+  return status.GetPayload(kKmsKeyPayload).has_value();
 }
 
 absl::Status CheckName(std::string_view name) {

@@ -145,11 +145,8 @@ absl::StatusOr<std::unique_ptr<ObjectStore>> OpenObjectStore(std::string_view ur
 std::string RedactUrl(std::string_view url);
 
 // Whether a read has failed because the object is in cold storage, such as S3 Glacier.
-inline constexpr char kColdStorageRemedy[] = "; bring the object back from cold storage";
 bool IsInColdStorage(const absl::Status& status);
 // Whether a call has failed because the object's KMS key is disabled, deleted or forbidden.
-inline constexpr char kKmsKeyRemedy[] =
-    "; enable the object's KMS key, and allow kms:Decrypt and kms:GenerateDataKey on it";
 bool LacksKmsKey(const absl::Status& status);
 // Whether the object is in cold storage or lacks its KMS key. Other objects may still be readable.
 inline bool IsInaccessible(const absl::Status& status) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "proto/membership.pb.h"
@@ -34,9 +35,10 @@ absl::Status PromotionStatus(const PeerReply& reply) {
   if (reply.status == 200) return absl::OkStatus();
   const absl::string_view text(reply.body);
   if (reply.status == 404) return ApiError(ErrorId::kMemberNotFound);
-  if (reply.status == 412) {
-    const bool not_ready = text.find("in sync with leader") != text.npos;
-    return ApiError(not_ready ? ErrorId::kLearnerNotReady : ErrorId::kMemberNotLearner);
+  if (reply.status == 412) {  // etcd has this status for two errors
+    const absl::Status not_ready = ApiError(ErrorId::kLearnerNotReady);
+    if (absl::StripAsciiWhitespace(text) == not_ready.message()) return not_ready;
+    return ApiError(ErrorId::kMemberNotLearner);
   }
   return absl::UnknownError(absl::StrCat("member promote: unknown error(", text, ")"));
 }

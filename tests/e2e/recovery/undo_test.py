@@ -15,6 +15,7 @@ import api
 import certificates
 import logins
 import member
+import proxies
 import restore_case
 from restore_case import pairs, revision_of
 
@@ -215,6 +216,15 @@ class EtcdHistoryTest(HistoryTest):
         made = member.StockEtcd(*args)
         self.addCleanup(made.stop)
         return made.start()
+
+    def test_etcds_proxy_hides_the_code_of_an_error(self) -> None:
+        client = self.client(server := self.server())
+        client.compact(fill(client, 8))
+        proxy = proxies.Proxy(server.program, "grpc-proxy", server.endpoint)
+        self.addCleanup(proxy.stop)
+        self.until("the proxy is ready", lambda: "started gRPC proxy" in proxy.log_text())
+        through = types.SimpleNamespace(endpoint=proxy.address)
+        self.assertIn("--from", self.undo(through, "--revision", 2, "--yes", code=1))
 
 
 class ArchiveTest(UndoCase):

@@ -2,11 +2,11 @@
 
 #include <string>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "server/backup/objects/messages.h"
-#include "server/backup/objects/object_store.h"
 
 namespace etcdd::objects {
 namespace {
@@ -17,6 +17,7 @@ struct KnownRefusal {
   std::string_view name;
   Code code;
   const char* remedy;
+  const char* payload = nullptr;
 };
 
 constexpr KnownRefusal kKnownRefusals[] = {
@@ -25,7 +26,8 @@ constexpr KnownRefusal kKnownRefusals[] = {
     {"NoSuchBucket", Code::kFailedPrecondition, "; create the bucket, or correct the URL"},
     {"RequestTimeTooSkewed", Code::kFailedPrecondition, "; set this machine's clock"},
     {"AuthorizationHeaderMalformed", Code::kFailedPrecondition, "; check the region"},
-    {"InvalidObjectState", Code::kFailedPrecondition, kColdStorageRemedy},
+    {"InvalidObjectState", Code::kFailedPrecondition, "; bring the object back from cold storage",
+     kColdStoragePayload},
     {"InvalidAccessKeyId", Code::kPermissionDenied, "; check the access key"},
     {"XAdminUserNotFound", Code::kPermissionDenied, "; check the access key"},  // of versitygw
     {"SignatureDoesNotMatch", Code::kPermissionDenied, "; check the secret key"},
@@ -61,7 +63,9 @@ KnownRefusal Classify(int status, const ServiceError& error) {
     if (known.name == name) return known;
   }
   if (status < 500 && status != 429 && IsAboutKmsKey(error)) {
-    return {name, Code::kPermissionDenied, kKmsKeyRemedy};
+    return {name, Code::kPermissionDenied,
+            "; enable the object's KMS key, and allow kms:Decrypt and kms:GenerateDataKey on it",
+            kKmsKeyPayload};
   }
   if (status == 401 || status == 403 || name == "AccessDenied") {
     return {name, Code::kPermissionDenied, "; check the credentials and their permissions"};
@@ -90,8 +94,10 @@ absl::Status ExplainRefusal(const HttpAnswer& answer, const ServiceError& error,
     if (secret.size() < kSecretBytesMin) continue;
     words = absl::StrReplaceAll(words, {{Abseil(secret), "***"}, {EncodeValue(secret), "***"}});
   }
-  return {known.code, absl::StrCat("HTTP ", answer.status, words.empty() ? "" : " ",
-                                   Printable(words), known.remedy)};
+  absl::Status status(known.code, absl::StrCat("HTTP ", answer.status, words.empty() ? "" : " ",
+                                               Printable(words), known.remedy));
+  if (known.payload != nullptr) status.SetPayload(known.payload, absl::Cord());
+  return status;
 }
 
 }  // namespace etcdd::objects

@@ -115,13 +115,12 @@ bool ReadAdmission::IsConnectionBusy(const base::MemoryQueue::Waiter& read) cons
   return replies >= kBusyReplies && bytes >= kBusyBytes;
 }
 
-Turn ReadAdmission::Decide(size_t lane, base::MemoryQueue::Waiter& read) {
+Turn ReadAdmission::Decide(size_t lane, uint64_t room, base::MemoryQueue::Waiter& read) {
   read.bytes = std::min(read.bytes, reply_bytes_max());
   // The readers serve first come, first served. So only a few reads of a lane wait there.
   const uint64_t running = lanes_[lane].bytes();
   const auto most = std::min(running_bytes_max(), std::max(kBusyBytes, busy_reads_ * read.bytes));
   if (running > 0 && running + read.bytes > most) return Turn::kAllWait;
-  const uint64_t room = RoomInPool(read.owner.get());
   if (lane % 2 == 1) {
     // Long guesses that do not fit would take all the room for nothing.
     if (read.bytes > Room(read.owner.get()) || IsConnectionBusy(read)) {
@@ -151,11 +150,12 @@ void ReadAdmission::LetIn() {
     for (size_t lane = lanes_.size(); lane-- > 0;) {
       lanes_[lane].LetIn([&](base::MemoryQueue::Waiter& read) {
         const uint64_t asked = read.bytes;
-        const Turn turn = Decide(lane, read);
+        const uint64_t room = RoomInPool(read.owner.get());
+        const Turn turn = Decide(lane, room, read);
         if (turn != Turn::kGrant) return turn;
         // A permit is never more than was asked for, or than the pool has for its owner.
         ETCDD_CHECK(read.bytes <= std::max(asked, kSmallReadBytes));
-        ETCDD_CHECK(read.bytes <= RoomInPool(read.owner.get()));
+        ETCDD_CHECK(read.bytes <= room);
         return turn;
       });
     }

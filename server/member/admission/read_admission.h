@@ -87,7 +87,7 @@ class ReadAdmission {
   uint64_t RoomInPool(const base::MemoryOwner* owner) const;
   uint64_t RoomBesideCaches() const;
   bool IsConnectionBusy(const base::MemoryQueue::Waiter& read) const;
-  base::MemoryQueue::Turn Decide(size_t lane, base::MemoryQueue::Waiter& read);
+  base::MemoryQueue::Turn Decide(size_t lane, uint64_t room, base::MemoryQueue::Waiter& read);
 
   base::Strand* const strand_;
   const base::Clock* const clock_;

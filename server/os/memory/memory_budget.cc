@@ -15,9 +15,11 @@ constexpr uint64_t kWriteBuffers = 4;  // of RocksDB
 constexpr uint64_t kApplyCopies = 2;
 
 // What values leave free of the pool, so that usual requests and replies do not wait for eviction.
-// Both exist twice for a moment.
+// Those that are being handled exist twice for a moment.
 uint64_t HeadroomBytes(const MemoryBudget& budget) {
-  return 2 * (budget.requests_bytes_max + budget.replies_bytes_max);
+  constexpr uint64_t kHandledBytesMax = 128 * kMiB;
+  const uint64_t held = budget.requests_bytes_max + budget.replies_bytes_max;
+  return held + std::min(held, kHandledBytesMax);
 }
 
 }  // namespace

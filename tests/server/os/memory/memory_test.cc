@@ -238,6 +238,11 @@ TEST(ValuesBytesMaxTest, ValuesGetWhatOthersLeaveOfThePool) {
   EXPECT_EQ(ValuesBytesMax(budget, budget.pool_bytes, 0, 0), budget.values_bytes_min);
 }
 
+TEST(ValuesBytesMaxTest, ValuesGetTwoThirdsOfALargeLimit) {
+  const MemoryBudget budget = DivideMemory(6 * kGiB, UINT64_MAX);
+  EXPECT_GE(ValuesBytesMax(budget, /*other_bytes=*/200 * kMiB, 0, 400 * kMiB), 4 * kGiB);
+}
+
 TEST(ValuesBytesMaxTest, WhatOnlyTheKernelCountsTakesFromTheValues) {
   const MemoryBudget budget = DivideMemory(512 * kMiB);
   const uint64_t usable = UsableBytes(512 * kMiB);

@@ -97,7 +97,8 @@ base::Bytes EncodeRecord(const RecordFields& fields) {
     out = WriteIntField(kLeaseTag, fields.lease, out);
     ETCDD_CHECK(static_cast<size_t>(out - begin) == size);
   };
-  return base::Bytes::Build(size, fill, base::Bytes::Use::kStoredValue);
+  using Use = base::Bytes::Use;
+  return base::Bytes::Build(size, fill, fields.version == 1 ? Use::kAddedValue : Use::kStoredValue);
 }
 
 std::optional<RecordFields> DecodeRecord(std::string_view bytes) {

@@ -36,7 +36,8 @@ class Bytes {
 
   // Long stored values have their own arena. Each one that is replaced leaves a hole, and holes
   // would spread the small, busy objects over the whole heap (ADR 0003).
-  enum class Use : uint8_t { kAny, kStoredValue };
+  // kAddedValue is a stored value that replaces none, so it probably needs new pages.
+  enum class Use : uint8_t { kAny, kStoredValue, kAddedValue };
 
   static Bytes Copy(std::string_view content, Use use = Use::kAny) {
     const auto fill = [content](char* out) {

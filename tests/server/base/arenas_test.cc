@@ -2,6 +2,10 @@
 
 #include "server/base/threads/arenas.h"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
 #include <latch>
 #include <set>
 #include <string>
@@ -70,6 +74,28 @@ TEST(ArenasTest, LongStoredValuesShareTheirArenaWithNothingElse) {
     EXPECT_EQ(Bytes::Copy(content, Bytes::Use::kStoredValue).view(), content);
   }
   EXPECT_NE(ArenaOf(Bytes::Copy(std::string(4095, 'v'), Bytes::Use::kStoredValue)), ValuesArena());
+}
+
+bool HasPage(char* address) {
+  unsigned char state = 0;
+  const auto page_bytes = static_cast<uintptr_t>(getpagesize());
+  EXPECT_EQ(mincore(address - reinterpret_cast<uintptr_t>(address) % page_bytes, 1, &state), 0);
+  return (state & 1) != 0;
+}
+
+TEST(ArenasTest, AnAddedValueHasItsPagesBeforeItIsWritten) {
+  void* const page = mmap(nullptr, 1, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  madvise(page, 1, /*MADV_POPULATE_WRITE*/ 23);
+  const bool kernel_can = HasPage(static_cast<char*>(page));
+  munmap(page, 1);
+  if (!kernel_can) GTEST_SKIP() << "needs Linux 5.14";
+  constexpr size_t kSize = 20 << 20;  // more than the allocator has used
+  const auto fill = [&](char* out) {
+    EXPECT_TRUE(HasPage(out + kSize / 2));
+    EXPECT_TRUE(HasPage(out + kSize - 1));
+    std::fill_n(out, kSize, 'v');
+  };
+  EXPECT_EQ(Bytes::Build(kSize, fill, Bytes::Use::kAddedValue).view(), std::string(kSize, 'v'));
 }
 
 }  // namespace

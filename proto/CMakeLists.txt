@@ -47,7 +47,7 @@ target_link_libraries(etcdd_proto PUBLIC protobuf::libprotobuf Threads::Threads)
 target_compile_options(etcdd_proto PRIVATE -w)
 
 # Whoever has the messages has their parser.
-add_library(etcdd_proto_parse STATIC parse.cc)
+add_library(etcdd_proto_parse STATIC parse.cc parse_request.cc)
 target_include_directories(etcdd_proto_parse PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(etcdd_proto_parse PRIVATE protobuf::libprotobuf)
 target_compile_options(etcdd_proto_parse PRIVATE ${ETCDD_WARNINGS})

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/parse.h"
+#include "proto/parse_request.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/usage.pb.h"
 #include "server/apply/txn_ops.h"
@@ -90,7 +91,7 @@ std::optional<std::string> Rewritten(RequestKind kind, const Kind& known, std::s
     return erase ? std::optional(PlainDeleteRange(*erase)) : std::nullopt;
   }
   const std::unique_ptr<Message> message(known.prototype->New());
-  if (!proto::Parse(body, message.get())) return std::nullopt;
+  if (!proto::ParseRequest(body, message.get())) return std::nullopt;
   message->DiscardUnknownFields();
   std::string plain = message->SerializeAsString();
   // The library cuts a tag to 32 bits, and so may find a field that the client did not send.
@@ -175,18 +176,20 @@ bool HasEmptyKey(RequestKind kind, const ParsedRequest& request) {
 absl::StatusOr<LogBody> BodyForLog(RequestKind kind, std::string_view body) {
   const Kind* const known = Find(kind);
   if (known == nullptr) return NotForTheLog(kind);
-  const std::optional<int> depth = known->plain.DepthOf(body);
+  std::optional<int> depth = known->plain.DepthOf(body);
+  std::optional<std::string> rewritten;
+  const bool may_hold_text = kind > RequestKind::kLeaseCheckpoint;
+  if (!depth || may_hold_text) {
+    rewritten = Rewritten(kind, *known, body);
+    depth = rewritten ? known->plain.DepthOf(*rewritten) : std::nullopt;
+    if (!depth) return NotForTheLog(kind);
+    if (IsAboutTheCluster(kind)) rewritten.reset();
+  }
   // ReadRequest reads every plain Txn, and would build it a second time.
-  if (depth && kind == RequestKind::kTxn) return LogBody{std::nullopt, *depth};
-  if (!ReadRequest(kind, body)) return NotForTheLog(kind);
-  if (depth && kind <= RequestKind::kLeaseCheckpoint) return LogBody{std::nullopt, *depth};
-
-  // What is left is not plain, or may hold text.
-  std::optional<std::string> plain = Rewritten(kind, *known, body);
-  const std::optional<int> plain_depth = plain ? known->plain.DepthOf(*plain) : std::nullopt;
-  if (!plain_depth) return NotForTheLog(kind);
-  if (IsAboutTheCluster(kind)) return LogBody{std::nullopt, *plain_depth};
-  return LogBody{std::move(plain), *plain_depth};
+  if (kind != RequestKind::kTxn && !ReadRequest(kind, rewritten ? *rewritten : body)) {
+    return NotForTheLog(kind);
+  }
+  return LogBody{std::move(rewritten), *depth};
 }
 
 absl::Status UnreadableEntry(uint64_t index, uint64_t term, std::string_view what) {

@@ -1,6 +1,7 @@
 #include <memory>
 #include <utility>
 
+#include "proto/parse_request.h"
 #include "proto/v3election.pb.h"
 #include "server/base/api_error.h"
 #include "server/concurrency/contender.h"
@@ -110,7 +111,7 @@ void Observe(const concurrency::Parts& parts, const std::shared_ptr<AuthorizedSt
       return stream->Finish(absl::InternalError("a second request on Observe"));
     }
     v3electionpb::LeaderRequest request;
-    if (!proto::Parse(message, &request)) return stream->Finish(MalformedRequest());
+    if (!proto::ParseRequest(message, &request)) return stream->Finish(MalformedRequest());
     observer->Start(request.name());
   };
   events.on_writable = [observer] { observer->OnWritable(); };

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "proto/parse.h"
+#include "proto/parse_request.h"
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
@@ -31,7 +31,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
 
   void OnMessage(std::string_view message, const absl::Status& verdict) {
     etcdserverpb::LeaseKeepAliveRequest request;
-    const bool is_valid = proto::Parse(message, &request);
+    const bool is_valid = proto::ParseRequest(message, &request);
     Open* const open = &open_.emplace_back();
     open->id = request.id();
     open->revision = server_->store().revision();

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "proto/parse.h"
+#include "proto/parse_request.h"
 #include "proto/rpc.pb.h"
 #include "proto/usage.pb.h"
 #include "proto/v3election.pb.h"
@@ -23,14 +23,16 @@ using server::LocalMember;
 template <typename Message, typename Check>
 absl::Status IfParsed(std::string_view request, const Check& check) {
   Message message;
-  return proto::Parse(request, &message) ? check(message) : MalformedRequest();
+  return proto::ParseRequest(request, &message) ? check(message) : MalformedRequest();
 }
 
 absl::Status CheckWatch(const LocalMember& server, const absl::StatusOr<AuthInfo>& who,
                         std::string_view request) {
   etcdserverpb::WatchRequest message;
   // The handler ends the stream at a message that does not parse.
-  if (!proto::Parse(request, &message) || !message.has_create_request()) return absl::OkStatus();
+  if (!proto::ParseRequest(request, &message) || !message.has_create_request()) {
+    return absl::OkStatus();
+  }
   if (!who.ok()) return who.status();
   const auto& create = message.create_request();
   // WATCH-002, WATCH-007.

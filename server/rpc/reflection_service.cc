@@ -13,6 +13,7 @@
 #include <google/protobuf/descriptor.pb.h>
 
 #include "absl/strings/str_cat.h"
+#include "proto/parse_request.h"
 #include "proto/reflection.pb.h"
 #include "server/rpc/api_services.h"
 
@@ -109,9 +110,7 @@ void Serve(const std::vector<std::string>& services, std::shared_ptr<Stream> str
   Stream* const raw = stream.get();
   events.on_message = [raw, services](std::string_view message) {
     ServerReflectionRequest request;
-    if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
-      return raw->Finish(MalformedRequest());
-    }
+    if (!proto::ParseRequest(message, &request)) return raw->Finish(MalformedRequest());
     raw->Send(Answer(request, services).SerializeAsString());
   };
   events.on_half_close = [raw] { raw->Finish(absl::OkStatus()); };

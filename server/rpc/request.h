@@ -31,7 +31,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "proto/parse.h"
+#include "proto/parse_request.h"
 #include "server/member/proposals.h"
 #include "server/rpc/authorizer.h"
 #include "server/rpc/call.h"
@@ -59,7 +59,7 @@ class Request {
   // False: it is no such message, and the request has been answered.
   template <typename Message>
   bool Parse(Message* message) const {
-    if (proto::Parse(body(), message)) return true;
+    if (proto::ParseRequest(body(), message)) return true;
     Finish(MalformedRequest());
     return false;
   }

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "proto/parse.h"
+#include "proto/parse_request.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/wide_txn.h"
 #include "server/base/coding.h"
@@ -23,7 +23,7 @@ constexpr size_t kContentBytesMax = 16 << 10;
 template <typename Message>
 Message Parsed(std::string_view bytes) {
   Message message;
-  if (!proto::Parse(bytes, &message)) message.Clear();
+  if (!proto::ParseRequest(bytes, &message)) message.Clear();
   return message;
 }
 

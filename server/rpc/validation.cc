@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "proto/parse.h"
+#include "proto/parse_request.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/txn_ops.h"
 #include "server/base/api_error.h"
@@ -78,7 +79,7 @@ absl::Status CheckOpsOfBytes(std::string_view txn, int ops_max, int depth_max) {
   const auto check = [&](uint32_t list, std::string_view part) -> absl::Status {
     if (list == kCompares) {
       etcdserverpb::Compare compare;
-      if (!proto::Parse(part, &compare)) return absl::DataLossError("");
+      if (!proto::ParseRequest(part, &compare)) return absl::DataLossError("");
       return compare.key().empty() ? ApiError(ErrorId::kEmptyKey) : absl::OkStatus();
     }
     std::string_view after = part;
@@ -87,7 +88,8 @@ absl::Status CheckOpsOfBytes(std::string_view txn, int ops_max, int depth_max) {
       return CheckOpsOfBytes(only.bytes, ops_max - largest, depth_max - 1);
     }
     RequestOp op;
-    return proto::Parse(part, &op) ? CheckOp(op, ops_max - largest) : absl::DataLossError("");
+    if (!proto::ParseRequest(part, &op)) return absl::DataLossError("");
+    return CheckOp(op, ops_max - largest);
   };
   for (uint32_t list = kCompares; list <= kFailures; ++list) {
     rest = txn;

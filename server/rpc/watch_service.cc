@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/watch/watch_state.h"
+#include "proto/parse_request.h"
 #include "proto/rpc.pb.h"
 #include "server/base/failpoint.h"
 #include "server/metrics/top/names.h"
@@ -72,7 +73,7 @@ class WatchSession final : public mvcc::WatchSink,
   void OnMessage(std::string_view message) {
     if (watches_ == nullptr) return;
     etcdserverpb::WatchRequest request;
-    if (!proto::Parse(message, &request)) {
+    if (!proto::ParseRequest(message, &request)) {
       watches_.reset();
       return stream_->Finish(MalformedRequest());
     }

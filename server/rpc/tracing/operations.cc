@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "proto/parse.h"
+#include "proto/parse_request.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/wire.h"
 #include "server/rpc/validation.h"
@@ -105,7 +106,7 @@ Described Describe(const etcdserverpb::WatchRequest& request) {
 template <typename Request>
 Described Read(std::string_view message) {
   Request request;
-  return proto::Parse(message, &request) ? Describe(request) : std::nullopt;
+  return proto::ParseRequest(message, &request) ? Describe(request) : std::nullopt;
 }
 
 }  // namespace

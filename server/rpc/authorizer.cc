@@ -26,8 +26,10 @@ std::string_view TokenOf(const CallContext& context) {
 }
 
 Authorizer::Authorizer(server::LocalMember* server) : server_(server), auth_(&server->auth()) {
-  server->apply_loop().OnAuthChanged(
-      lifetime_.Guard([this] { TellOpen(&OpenRequest::OnAuthChanged); }));
+  server->apply_loop().OnAuthChanged(lifetime_.Guard([this] {
+    TellOpen(&OpenRequest::OnAuthChanged);
+    RunAwaitingChange();
+  }));
   server->serving().OnOutage(lifetime_.Guard([this] { TellOpen(&OpenRequest::OnOutage); }));
 }
 
@@ -55,7 +57,8 @@ absl::Status Authorizer::Record(CallContext& call, absl::StatusOr<auth::AuthInfo
   Admission& admission = call.admission();
   admission.who = *std::move(who);
   server_->client_memory()->SetUser(call.memory_owner(), admission.who.username);
-  if (admission.repeats == kRepeatsMax && admission.who.revision == auth_->revision()) {
+  if (admission.repeats == kRepeatsMax && admission.who.revision == auth_->revision() &&
+      (IsRead(admission.effect) || TokenOf(call).empty())) {
     admission.who.revision = auth::kAnyRevision;
   }
   return absl::OkStatus();
@@ -118,6 +121,16 @@ bool Authorizer::MayLag() const {
 
 void Authorizer::CatchUp(absl::AnyInvocable<void(absl::Status)> done) {
   server_->LinearizableRead(std::move(done));
+}
+
+void Authorizer::AwaitChange(absl::AnyInvocable<void()> then) {
+  awaiting_change_.push_back(std::move(then));
+  server_->strand().PostAfter(server_->options().tick_interval,
+                              lifetime_.Guard([this] { RunAwaitingChange(); }));
+}
+
+void Authorizer::RunAwaitingChange() {
+  for (auto& then : std::exchange(awaiting_change_, {})) then();
 }
 
 void Authorizer::Add(std::weak_ptr<OpenRequest> request) {

@@ -32,9 +32,14 @@ namespace etcdd::rpc {
 inline constexpr size_t kTokensAwaitedMax = 1000;
 
 // A log entry carries the auth revision at which its caller was authorized. At a later revision it
-// has no effect and is proposed again. The last retry carries auth::kAnyRevision, so that constant
-// auth changes cannot fail it: apply still checks its permissions, but not its password.
+// has no effect and is proposed again. After so many repeats a read, or a caller without a token,
+// gets auth::kAnyRevision, so that constant auth changes cannot fail it. The entry of a token never
+// does: only its revision keeps it from taking effect behind a change of its password.
 inline constexpr uint8_t kRepeatsMax = 3;
+
+inline bool IsRead(Effect effect) {
+  return effect == Effect::kLocalRead || effect == Effect::kRead;
+}
 
 // Returns the request's token (AUTH-040), or an empty string if it has none.
 std::string_view TokenOf(const CallContext& context);
@@ -107,10 +112,14 @@ class Authorizer {
   // across leader changes.
   void CatchUp(absl::AnyInvocable<void(absl::Status)> done);
 
+  // Runs `then` at the next change of users or roles, before that is answered, or within a tick.
+  void AwaitChange(absl::AnyInvocable<void()> then);
+
   // Notifies `request` of auth changes and outages until it is destroyed.
   void Add(std::weak_ptr<OpenRequest> request);
 
  private:
+  void RunAwaitingChange();
   void TellOpen(void (OpenRequest::*event)());
   absl::Status Record(CallContext& call, absl::StatusOr<auth::AuthInfo> who) const;
 
@@ -121,6 +130,7 @@ class Authorizer {
   std::vector<std::weak_ptr<OpenRequest>> open_;  // in order of arrival
   size_t purge_at_ = 0;                           // the size at which expired ones are removed
   size_t tokens_awaited_ = 0;
+  std::vector<absl::AnyInvocable<void()>> awaiting_change_;
   base::Lifetime lifetime_;  // the server's callbacks may outlive this object
 };
 

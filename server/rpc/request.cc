@@ -24,8 +24,6 @@ bool IsAboutCaller(const absl::Status& status) {
          Says(status, ErrorId::kPermissionDenied) || Says(status, ErrorId::kInvalidAuthToken);
 }
 
-bool IsRead(Effect effect) { return effect == Effect::kLocalRead || effect == Effect::kRead; }
-
 bool IsCheckedByApply(Permission permission) {
   return permission == Permission::kWrittenKeys || permission == Permission::kTxnKeys ||
          permission == Permission::kReadQueueWriteOwn;
@@ -167,7 +165,15 @@ bool Request::Review(absl::Status* status) const {
     absl::Status may = authorizer.Check(*call_, *route().method, body());
     if (!may.ok()) *status = Authorizer::Refusal(*call_, *route().method, std::move(may));
   }
-  if (!IsAboutCaller(*status) || !was_current || admission.repeats == kRepeatsMax) return true;
+  if (!IsAboutCaller(*status) || !was_current) return true;
+  if (admission.repeats == kRepeatsMax) {
+    if (!is_old || !has_changed || IsRead(admission.effect)) return true;
+    // A client makes one change after the other. Its next one may be in the log already, but not
+    // the one that follows the answer to it.
+    call_->OnCancel(nullptr);
+    authorizer.AwaitChange([request = *this] { request.RunAgain(); });
+    return false;
+  }
   const bool may_lag =
       admission.effect == Effect::kWrite && !admission.has_caught_up && authorizer.MayLag();
   // No entry has told of the cluster's state: this member, or its leader, has refused beforehand.

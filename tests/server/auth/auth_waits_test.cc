@@ -4,9 +4,11 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
+#include "server/apply/auth_requests.h"
 #include "tests/server/auth/auth_service_fixture.h"
 
 namespace etcdd::server {
@@ -37,6 +39,20 @@ class AuthWaitsTest : public AuthServiceTest {
   void AddOtherRole() {
     ASSERT_TRUE(store().RoleAdd("other" + std::to_string(auth_revision()), *batch_).ok());
   }
+  void ChangeThroughTheLog(apply::AuthRequestKind kind, const google::protobuf::MessageLite& change,
+                           std::function<void()> then) {
+    member_.server->users().Change(
+        kind, change.SerializeAsString(), store().RootInfo(),
+        [then = std::move(then)](const absl::Status& status, const base::Reply&) {
+          EXPECT_TRUE(status.ok()) << status;
+          then();
+        });
+  }
+  void AddRoleThroughTheLog(std::function<void()> then) {
+    etcdserverpb::AuthRoleAddRequest role;
+    role.set_name("logged" + std::to_string(++logged_roles_));
+    ChangeThroughTheLog(apply::AuthRequestKind::kRoleAdd, role, std::move(then));
+  }
   std::shared_ptr<rpc::FakeCall> BeginLock(const std::string& user, int64_t lease) {
     v3lockpb::LockRequest request;
     request.set_name("a");
@@ -64,6 +80,7 @@ class AuthWaitsTest : public AuthServiceTest {
   etcdserverpb::RangeRequest get_;
   etcdserverpb::TxnRequest read_txn_;
   std::unique_ptr<mvcc::Batch> batch_;
+  int logged_roles_ = 0;
 };
 
 TEST_F(AuthWaitsTest, AReadWithoutATokenIsRefusedOnceAuthIsOn) {
@@ -109,6 +126,63 @@ TEST_F(AuthWaitsTest, AWriteGetsThroughASteadyFlowOfChanges) {
   add_role();
   EXPECT_TRUE(Outcome(call).ok()) << call->status;
   EXPECT_LT(roles, 100);
+}
+
+// Two clients make changes, so that one stands before each attempt of the put in the log.
+TEST_F(AuthWaitsTest, NoRepeatOfAWriteGetsPastAChangeOfItsPassword) {
+  constexpr int kChangesMax = 4 * rpc::kRepeatsMax;
+  for (int last = 1; last <= kChangesMax; ++last) {
+    AddUser("user" + std::to_string(last), {{"r", Permission::READWRITE, "a", "c"}});
+  }
+  Enable();
+  etcdserverpb::PutRequest put;
+  put.set_key("a");
+  int refused = 0;
+  for (int last = 1; last <= kChangesMax; ++last) {
+    const std::string user = "user" + std::to_string(last);
+    const rpc::FakeHeaders login = As(user);
+    int changes = 0;
+    int64_t revision_at_change = 0;
+    std::function<void()> change = [&] {
+      if (++changes < last) return AddRoleThroughTheLog(change);
+      if (changes > last) return;
+      etcdserverpb::AuthUserChangePasswordRequest password;
+      password.set_name(user);
+      password.set_hashedpassword(apply::EncodePasswordHash("another hash"));
+      ChangeThroughTheLog(apply::AuthRequestKind::kUserChangePassword, password,
+                          [&] { revision_at_change = revision(); });
+    };
+    change();
+    const auto call = Begin("KV/Put", put, login);
+    change();
+    member_.clock.AdvanceBy(member_.options.tick_interval);
+    const absl::Status outcome = Outcome(call);
+    EXPECT_EQ(revision(), revision_at_change) << "the password was change " << last;
+    if (outcome.ok()) continue;
+    EXPECT_THAT(outcome, Fails(ErrorId::kInvalidAuthToken));
+    ++refused;
+  }
+  EXPECT_GT(refused, rpc::kRepeatsMax);
+}
+
+TEST_F(AuthWaitsTest, AWriteGetsThroughWhereverAFlowOfChangesEnds) {
+  Enable();
+  const rpc::FakeHeaders alice = As("alice");
+  etcdserverpb::PutRequest put;
+  put.set_key("a");
+  for (int last = 1; last <= 4 * rpc::kRepeatsMax; ++last) {
+    const int64_t before = revision();
+    int changes = 0;
+    std::function<void()> change = [&] {
+      if (++changes <= last) AddRoleThroughTheLog(change);
+    };
+    change();
+    const auto call = Begin("KV/Put", put, alice);
+    change();
+    member_.clock.AdvanceBy(member_.options.tick_interval);
+    EXPECT_TRUE(Outcome(call).ok()) << last << ": " << call->status;
+    EXPECT_EQ(revision(), before + 1) << last;
+  }
 }
 
 TEST_F(AuthWaitsTest, ARoleThatIsTakenAwayFailsWhatWaits) {  // AUTH-046

@@ -22,6 +22,7 @@
 #include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/threads/loop_arena.h"
 #include "server/base/threads/pausable_work.h"
 #include "server/health/advice.h"
 #include "server/metrics/server_metrics.h"
@@ -46,6 +47,15 @@ ApplyResult Long() {
 // Without the loop's limits, as in a replay, nothing is suspended.
 bool IsWide(const InternalRequest& request, const ApplierParts& parts) {
   return request.kind == RequestKind::kTxn && parts.changes_at_once_max && IsWideTxn(request.body);
+}
+
+// As PausableWork::Await, for a step that takes memory for each operation of a wide Txn.
+template <typename Step>
+bool AwaitWide(base::PausableWork* work, const Step& step) {
+  return work->Await([&step] {
+    const base::InLoopArena arena;
+    step();
+  });
 }
 
 ApplyResult OutOfSpace() {
@@ -97,7 +107,7 @@ ApplyResult Applier::ApplyRequest(const InternalRequest& request, LogPosition po
     parse();
   } else if (position.work == nullptr) {
     return Long();
-  } else if (!position.work->Await(parse)) {
+  } else if (!AwaitWide(position.work, parse)) {
     return Refuse(ApiError(ErrorId::kStopped));
   }
   if (!read) {
@@ -284,7 +294,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   const auto decide = [&] { path = DecidePath(request, parts_.store->NewReadTxn()); };
   if (!is_wide) {
     path = FindPath(request, position.work);
-  } else if (!position.work->Await(decide)) {
+  } else if (!AwaitWide(position.work, decide)) {
     return Refuse(ApiError(ErrorId::kStopped));
   }
   if (!path) return Long();
@@ -296,7 +306,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
     const auto sum_up = [&] { change.emplace(*parts_.store, request, **path); };
     if (!is_wide) {
       sum_up();
-    } else if (!position.work->Await(sum_up)) {
+    } else if (!AwaitWide(position.work, sum_up)) {
       return Refuse(ApiError(ErrorId::kStopped));
     }
     absl::Status within =

@@ -90,6 +90,7 @@ etcdd_library(
     text/typed_text.h
     text/utf8.h
     threads/arenas.h
+    threads/loop_arena.h
     threads/low_priority.h
     threads/pausable_work.h
     threads/thread.h

@@ -358,7 +358,8 @@ void EtcdServer::MakeRequestPath() {
                                              .strand = parts_.strand,
                                              .reader = parts_.reader,
                                              .quotas = &prefix_quotas(),
-                                             .deletions = &own_.memory->deletions()},
+                                             .deletions = &own_.memory->deletions(),
+                                             .decider = parts_.decider},
                                Writes::Options{.small_deletion_keys = options_.changes_at_once_max,
                                                .value_bytes_max = options_.request_bytes_max});
   own_.maintenance = std::make_unique<Maintenance>(Maintenance::Parts{

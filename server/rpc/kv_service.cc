@@ -71,9 +71,9 @@ void DeleteRange(RequestTo<KvParts> request) {
       [&](server::Done done) { return parts->writes->DeleteRange(body, std::move(done), who); });
 }
 
-// `wide_body`: what is proposed for a wide Txn, or empty.
+// `wide`: empty for a narrow Txn.
 void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::TxnRequest> txn,
-              std::string_view wide_body = {}) {
+              const WideTxnQueue::Turn& wide = {}) {
   if (!IsReadOnlyTxn(*txn)) {
     const KvParts* const parts = request.Admit(Effect::kWrite);
     if (parts == nullptr) return;
@@ -81,8 +81,12 @@ void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::Tx
     const auth::AuthInfo& who = request.who();
     return std::move(request).AnswerWrite(
         [&](server::Done done) {
-          return wide_body.empty() ? parts->writes->Txn(*txn, body, std::move(done), who)
-                                   : parts->writes->WideTxn(txn, wide_body, std::move(done), who);
+          if (wide.body.empty()) return parts->writes->Txn(*txn, body, std::move(done), who);
+          auto answer = [done = std::move(done), hold = wide.hold](absl::Status status,
+                                                                   base::Reply reply) mutable {
+            done(std::move(status), std::move(reply));
+          };
+          return parts->writes->WideTxn(txn, wide.body, std::move(answer), who);
         },
         /*long_answer=*/true);
   }
@@ -100,8 +104,8 @@ void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::Tx
 
 void Txn(RequestTo<KvParts> request, WideTxnQueue* wide) {
   if (apply::IsWideTxn(request.body())) {
-    return wide->Add(request, [request](auto txn, std::string_view body) {
-      ServeTxn(request, std::move(txn), body);
+    return wide->Add(request, [request](auto txn, const WideTxnQueue::Turn& turn) {
+      ServeTxn(request, std::move(txn), turn);
     });
   }
   auto txn = std::make_shared<etcdserverpb::TxnRequest>();
@@ -126,7 +130,8 @@ void RegisterKv(const KvParts& parts, ServiceDispatcher* dispatcher) {
   dispatcher->Serve("/etcdserverpb.KV/Range", parts, Range);
   dispatcher->Serve("/etcdserverpb.KV/Put", parts, Put);
   dispatcher->Serve("/etcdserverpb.KV/DeleteRange", parts, DeleteRange);
-  const auto wide = std::make_shared<WideTxnQueue>(&parts.member->strand(), parts.writes->reader());
+  const auto wide = std::make_shared<WideTxnQueue>(&parts.member->strand(), parts.writes->reader(),
+                                                   parts.writes->decider());
   dispatcher->Serve("/etcdserverpb.KV/Txn", parts,
                     [wide](RequestTo<KvParts> request) { Txn(std::move(request), wide.get()); });
   dispatcher->Serve("/etcdserverpb.KV/Compact", parts, Compact);

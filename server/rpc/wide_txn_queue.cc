@@ -3,9 +3,10 @@
 #include <string>
 #include <utility>
 
-#include "proto/parse.h"
+#include "proto/parse_request.h"
 #include "server/apply/request_reader.h"
 #include "server/base/status_macros.h"
+#include "server/base/threads/loop_arena.h"
 #include "server/rpc/validation.h"
 
 namespace etcdd::rpc {
@@ -31,8 +32,9 @@ void WideTxnQueue::Next() {
                 bytes_max = request.options().request_bytes_max,
                 is_cancelled = request.cancelled()]() mutable -> absl::StatusOr<Parsed> {
     if (is_cancelled) return absl::CancelledError("context canceled");
+    const base::InLoopArena arena;
     ETCDD_RETURN_IF_ERROR(CheckTxnBytes(parsed.body, ops_max));
-    if (!proto::Parse(parsed.body, parsed.txn.get())) return MalformedRequest();
+    if (!proto::ParseRequest(parsed.body, parsed.txn.get())) return MalformedRequest();
     ETCDD_RETURN_IF_ERROR(CheckTxn(*parsed.txn, ops_max));
     // Or the loop would rewrite a body that is not plain. One that is too large must stay so.
     if (parsed.body.size() <= bytes_max && !IsReadOnlyTxn(*parsed.txn)) {
@@ -56,18 +58,23 @@ void WideTxnQueue::OnParsed(absl::StatusOr<Parsed> parsed) {
   // A read keeps its request until it is answered, which may take long.
   if (IsReadOnlyTxn(*parsed->txn)) {
     Next();
-    return first.serve(std::move(parsed->txn), parsed->body);
+    return first.serve(std::move(parsed->txn), {parsed->body, nullptr});
   }
-  const auto dispose = [this, alive = lifetime_.token()](TxnRequest* last) {
+  // A member that stops drops its requests after its workers have ended, so the loop comes first.
+  const std::shared_ptr<void> hold(nullptr, lifetime_.Guard([this](void*) {
+    loop_->Post(lifetime_.Guard([this] { Next(); }));
+  }));
+  auto dispose = [this, hold, alive = lifetime_.token()](TxnRequest* last) mutable {
     std::unique_ptr<TxnRequest> txn(last);
     if (!alive) return;
-    // A member that stops drops its requests after its workers have ended.
-    loop_->Post(lifetime_.Guard([this, txn = std::move(txn)]() mutable {
-      worker_->Post([gone = std::move(txn)] {});
-      Next();
+    loop_->Post(lifetime_.Guard([this, hold = std::move(hold), txn = std::move(txn)]() mutable {
+      decider_->Post([loop = loop_, hold = std::move(hold), txn = std::move(txn)]() mutable {
+        txn.reset();
+        loop->Post([released = std::move(hold)] {});
+      });
     }));
   };
-  first.serve({parsed->txn.release(), dispose}, parsed->body);
+  first.serve({parsed->txn.release(), std::move(dispose)}, {parsed->body, hold});
 }
 
 }  // namespace etcdd::rpc

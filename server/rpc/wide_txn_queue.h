@@ -1,7 +1,8 @@
 #pragma once
 
 // Parses and checks wide Txns (apply/wide_txn.h) on a worker. A parsed one takes up to 40 times the
-// memory of its bytes, so the next one that writes waits until the last is destroyed.
+// memory of its bytes, and apply parses it again. So the next one waits until the last that writes
+// is destroyed and answered.
 //
 // Confined to the loop.
 
@@ -20,12 +21,16 @@ namespace etcdd::rpc {
 
 class WideTxnQueue {
  public:
-  // `body` is what is to be proposed, and is valid during the call.
+  struct Turn {
+    std::string_view body;       // what is to be proposed; valid during Serve
+    std::shared_ptr<void> hold;  // the next Txn waits while a copy of it lives
+  };
   using Serve = absl::AnyInvocable<void(std::shared_ptr<const etcdserverpb::TxnRequest> txn,
-                                        std::string_view body)>;
+                                        const Turn& turn)>;
 
-  // Both outlive this object.
-  WideTxnQueue(base::Executor* loop, base::Executor* worker) : loop_(loop), worker_(worker) {}
+  // All outlive this object. `decider` destroys a Txn, and so does that before it parses the entry.
+  WideTxnQueue(base::Executor* loop, base::Executor* worker, base::Executor* decider)
+      : loop_(loop), worker_(worker), decider_(decider) {}
 
   // Calls `serve` later, or finishes a request that is not valid.
   void Add(Request request, Serve serve);
@@ -42,6 +47,7 @@ class WideTxnQueue {
 
   base::Executor* const loop_;
   base::Executor* const worker_;
+  base::Executor* const decider_;
   std::deque<Waiting> waiting_;
   bool is_busy_ = false;
   base::Lifetime lifetime_;

@@ -42,6 +42,7 @@ class Writes {
     base::Executor* reader = nullptr;             // for a look at many keys
     const apply::PrefixQuotas* quotas = nullptr;  // null: only apply asks them
     base::MemoryAccount* deletions = nullptr;     // set aside until they are answered
+    base::Executor* decider = nullptr;            // where apply parses a wide Txn
   };
   struct Options {
     int64_t small_deletion_keys = 0;  // a deletion of so many keys always fits, if they are short
@@ -63,6 +64,7 @@ class Writes {
   ProposalId WideTxn(std::shared_ptr<const etcdserverpb::TxnRequest> request, std::string_view body,
                      Done done, const auth::AuthInfo& who);
   base::Executor* reader() const { return parts_.reader; }
+  base::Executor* decider() const { return parts_.decider; }
 
  private:
   // A Txn, or a deletion of a range as the Txn that does the same.

@@ -9,6 +9,7 @@ import grpc
 
 import api
 import case
+import process_memory
 
 COUNT = 6000
 KEYS = [b"k%05d" % number for number in range(COUNT)]
@@ -102,6 +103,22 @@ class WideTxnTest(case.ProcessesTest):
         reads = [client.Txn.future(api.TxnRequest(success=[sort_all] * 128)) for _ in range(2)]
         client.Txn(request)
         self.assertEqual([read.cancel() for read in reads], [True, True])
+
+    def test_twelve_at_once_take_little_more_memory_than_one(self) -> None:
+        m = self.member().start()
+        client = self.client(m)
+        empty = api.TxnRequest(success=[{"request_txn": {}}] * 60)
+        inner = api.TxnRequest(success=[{"request_txn": empty}] * 30)
+        outer = api.TxnRequest(success=[{"request_txn": inner}] * 30)
+        request = api.TxnRequest(success=[{"request_txn": outer}] * 4).SerializeToString()
+        idle = process_memory.status_bytes(m.process.pid, "VmHWM")
+        client.Txn(request)
+        one = process_memory.status_bytes(m.process.pid, "VmHWM") - idle
+        for call in [client.Txn.future(request, timeout=120) for _ in range(12)]:
+            call.result()
+        twelve = process_memory.status_bytes(m.process.pid, "VmHWM") - idle
+        # Each may keep its bytes: as a request, in the log, and as a reply.
+        self.assertLess(twelve, one + 12 * 6 * len(request))
 
     def test_as_json(self):
         m = self.member().start()

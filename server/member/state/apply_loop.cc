@@ -31,11 +31,8 @@ using apply::RequestKind;
 constexpr uint64_t kFreeWriteReplyBytes = 4 << 10;
 // A change takes this much until its batch is finished, beside its bytes in the batch.
 constexpr uint64_t kBytesPerChange = 200;
-// Small Txns of so many bytes, with those of their changes, take a millisecond or two to apply.
-// Messages of other members wait that long.
-constexpr uint64_t kBatchBytesPerTurnMax = 256 << 10;
-// The batch of a suspended entry is written on another thread from this size on.
-constexpr uint64_t kLongBatchBytes = 1 << 20;
+// Batches of so many bytes, with those of their changes, take a millisecond or two to apply.
+constexpr uint64_t kBatchBytesPerTurnMax = 1 << 20;
 // To write and commit a batch takes as long as to apply so many bytes.
 constexpr uint64_t kBytesPerCommit = 16 << 10;
 
@@ -347,7 +344,7 @@ ApplyLoop::Step ApplyLoop::StopAt(const raft::Entry& entry, std::string_view why
 
 bool ApplyLoop::IsLongBatch() const {
   if (work_ == nullptr) return false;
-  return BatchBytes() >= kLongBatchBytes ||
+  return BatchBytes() >= kBatchBytesPerTurnMax ||
          std::cmp_greater(batch_->count(), parts_.options->changes_at_once_max);
 }
 

@@ -3,6 +3,7 @@
 #include <openssl/sha.h>
 
 #include <algorithm>
+#include <set>
 #include <charconv>
 
 #include "server/base/coding.h"
@@ -41,6 +42,12 @@ bool TakeList(const Json& object, const char* key, std::vector<Item>* out) {
 }
 
 }  // namespace
+
+// A request can name tens of thousands of URLs.
+bool Member::HasAnyOf(const std::vector<std::string>& urls) const {
+  const std::set<std::string_view> own(peer_urls.begin(), peer_urls.end());
+  return std::ranges::any_of(urls, [&own](const std::string& url) { return own.contains(url); });
+}
 
 uint64_t MakeMemberId(std::vector<std::string> peer_urls, std::string_view suffix) {
   std::sort(peer_urls.begin(), peer_urls.end());

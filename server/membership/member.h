@@ -24,9 +24,7 @@ struct Member {
   std::vector<std::string> client_urls;  // empty until the member has published itself
   bool is_learner = false;
 
-  bool HasAnyOf(const std::vector<std::string>& urls) const {
-    return std::ranges::find_first_of(urls, peer_urls) != urls.end();
-  }
+  bool HasAnyOf(const std::vector<std::string>& urls) const;
 };
 
 // First 8 bytes, big-endian, of SHA-1 over the sorted URLs and `suffix`: the cluster token at

@@ -3,8 +3,8 @@
 #include <openssl/sha.h>
 
 #include <algorithm>
-#include <set>
 #include <charconv>
+#include <set>
 
 #include "server/base/coding.h"
 #include "server/base/json.h"

@@ -18,6 +18,18 @@ bool HasFailed(const Operation& operation) {
       words, [&operation](const char* word) { return absl::StrContains(operation.error, word); });
 }
 
+bool HasWritten(const Operation& operation) {
+  return operation.result == Result::kOk && operation.Changed();
+}
+
+// The history is in the order of beginnings, so this write may stand behind `last`.
+bool HasWrittenBetween(const History& history, const Operation& first, const Operation& last) {
+  return std::ranges::any_of(history.operations, [&](const Operation& other) {
+    return other.member == last.member && HasWritten(other) && first.end < other.end &&
+           other.end < last.end;
+  });
+}
+
 }  // namespace
 
 std::vector<std::string> ConditionsOfFaults(SimMember& member) {
@@ -48,7 +60,7 @@ std::vector<std::string> DiagnosisChecker::Check(const History& history, int64_t
   std::map<int, const Operation*> first_failures;  // by member, since its last success
   for (const Operation& operation : history.operations) {
     const Operation*& first = first_failures[operation.member];
-    if (operation.result == Result::kOk && operation.Changed()) first = nullptr;
+    if (HasWritten(operation)) first = nullptr;
     if (!HasFailed(operation) || !samples_.contains(operation.member)) continue;
     if (first == nullptr || first->member_life != operation.member_life) first = &operation;
     std::vector<Sample> between = samples_.at(operation.member);
@@ -57,6 +69,7 @@ std::vector<std::string> DiagnosisChecker::Check(const History& history, int64_t
              sample.time > operation.end;
     });
     if (between.empty() || operation.end - first->end < between.front().limit) continue;
+    if (HasWrittenBetween(history, *first, operation)) continue;
     ++*judged;
     if (std::ranges::all_of(between, &Sample::says_all_is_well)) {
       texts.push_back(absl::StrCat("all is well, says the member, from ", first->Describe(), " to ",

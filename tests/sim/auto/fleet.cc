@@ -125,11 +125,16 @@ void Fleet::SetList(Machine* machine, int size) {
   }
 }
 
+// After a partition, a former leader may not know yet of its successor and of that one's writes.
 SimMember* Fleet::Leader() {
+  SimMember* leader = nullptr;
   for (const Machine& one : machines_) {
-    if (one.member->ready() && one.member->server().is_leader()) return one.member.get();
+    if (!one.member->ready() || !one.member->server().is_leader()) continue;
+    if (leader == nullptr || one.member->server().raft_term() > leader->server().raft_term()) {
+      leader = one.member.get();
+    }
   }
-  return nullptr;
+  return leader;
 }
 
 void Fleet::RunFor(absl::Duration duration) {

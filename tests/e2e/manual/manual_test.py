@@ -10,7 +10,6 @@ from manual import page
 
 WITHOUT_TEST = {
     "docs/helm.md": "it needs Kubernetes; tests/chart renders its values and takes its steps",
-    "docs/performance.md": "its commands are benchmarks that take minutes",
     "docker/README.md": "compose_test takes the same steps, under names and ports of its own",
 }
 PAGES = ["README.md", "docker/README.md", "docs/reference/by-hand.md",

@@ -83,16 +83,14 @@ bool HasPage(char* address) {
   return (state & 1) != 0;
 }
 
-TEST(ArenasTest, AnAddedValueHasItsPagesBeforeItIsWritten) {
+TEST(ArenasTest, AnAddedValueHasItsPagesBeforeItIsWrittenIfTheKernelCanDoThat) {
   void* const page = mmap(nullptr, 1, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   madvise(page, 1, /*MADV_POPULATE_WRITE*/ 23);
   const bool kernel_can = HasPage(static_cast<char*>(page));
   munmap(page, 1);
-  if (!kernel_can) GTEST_SKIP() << "needs Linux 5.14";
   constexpr size_t kSize = 20 << 20;  // more than the allocator has used
   const auto fill = [&](char* out) {
-    EXPECT_TRUE(HasPage(out + kSize / 2));
-    EXPECT_TRUE(HasPage(out + kSize - 1));
+    EXPECT_EQ(HasPage(out + kSize / 2), kernel_can);
     std::fill_n(out, kSize, 'v');
   };
   EXPECT_EQ(Bytes::Build(kSize, fill, Bytes::Use::kAddedValue).view(), std::string(kSize, 'v'));

@@ -4,8 +4,9 @@ listed = $(if $(ON_DEBIAN),$(shell packaging/packages.sh $(1)))
 PACKAGES = $(call listed,packages.txt) $(if $(BUNDLED),,$(call listed,packages-libraries.txt))
 # The upgrade tests run earlier releases, which load the system's libraries or are built with them.
 TEST_PACKAGES = $(call listed,packages-test.txt) $(call listed,packages-libraries.txt)
-CORE_TEST_PACKAGES = curl etcd-server mold openssl python3-grpcio
-UNIT_TEST_PACKAGES = curl git mold openssl python3-grpcio
+# The Python tests run protoc, which needs descriptor.proto from libprotobuf-dev.
+CORE_TEST_PACKAGES = curl etcd-server libprotobuf-dev mold openssl python3-grpcio
+UNIT_TEST_PACKAGES = curl git libprotobuf-dev mold openssl python3-grpcio
 # qemu loads glibc and libcurl from these.
 ARM64_PACKAGES = dpkg-dev file g++-aarch64-linux-gnu libbenchmark-dev:arm64 libcurl4:arm64 qemu-user
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)

@@ -61,7 +61,7 @@ void WideTxnQueue::OnParsed(absl::StatusOr<Parsed> parsed) {
     return first.serve(std::move(parsed->txn), {parsed->body, nullptr});
   }
   // A member that stops drops its requests after its workers have ended, so the loop comes first.
-  const std::shared_ptr<void> hold(nullptr, lifetime_.Guard([this](void*) {
+  std::shared_ptr<void> hold(nullptr, lifetime_.Guard([this](void*) {
     loop_->Post(lifetime_.Guard([this] { Next(); }));
   }));
   auto dispose = [this, hold, alive = lifetime_.token()](TxnRequest* last) mutable {

@@ -36,7 +36,7 @@ absl::Status PromotionStatus(const PeerReply& reply) {
   const absl::string_view text(reply.body);
   if (reply.status == 404) return ApiError(ErrorId::kMemberNotFound);
   if (reply.status == 412) {  // etcd has this status for two errors
-    const absl::Status not_ready = ApiError(ErrorId::kLearnerNotReady);
+    absl::Status not_ready = ApiError(ErrorId::kLearnerNotReady);
     if (absl::StripAsciiWhitespace(text) == not_ready.message()) return not_ready;
     return ApiError(ErrorId::kMemberNotLearner);
   }

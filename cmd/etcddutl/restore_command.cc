@@ -10,6 +10,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/etcddutl/archive/archive_commands.h"
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/archive/work.h"

@@ -21,7 +21,13 @@ struct OptionalCall {
   bool permitted = true;
 };
 
-// Each fails without an effect for the arguments (-1, 0, ...). See docs/reference/host.md.
+// Each fails without an effect for the arguments (-1, 0, ...). docs/reference/host.md has those
+// whose loss an operator may notice. A member can do without the others for these reasons:
+// - readahead and sync_file_range are only hints to the kernel.
+// - fadvise64 drops cached pages. Without it, the WAL stays in the page cache, and a start uses
+//   O_DIRECT to get past the pages of a failed sync.
+// - getrusage only feeds process_cpu_seconds_total.
+// - Without signalfd4, the member polls for SIGTERM and SIGINT.
 constexpr auto kOptionalCalls = std::to_array<OptionalCall>({
     {SYS_capget, "capget"},
     {SYS_fadvise64, "fadvise64"},

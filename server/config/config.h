@@ -68,14 +68,14 @@ enum class CompactionMode { kPeriodic, kRevision };
 struct FeatureGates {
   bool fast_lease_keep_alive = true;
   bool lease_checkpoint = false;
-  bool lease_checkpoint_persist = false;
+  bool lease_checkpoint_persist = false;          // no effect: checkpoints are always stored
   bool txn_mode_write_with_shared_buffer = true;  // no effect: all read the same memory
   bool stop_grpc_service_on_defrag = false;       // no effect: a Defragment stops nobody
   bool initial_corrupt_check = false;
   bool compact_hash_check = false;
   bool set_member_local_addr = false;
-  bool priority_request = false;
-  bool write_window = true;  // only etcdd has it
+  bool priority_request = false;  // no effect: lease revocations get no priority
+  bool write_window = true;       // only etcdd has it
 };
 
 // Where a member without a WAL finds its cluster, when --initial-cluster does not say it: in the

@@ -28,6 +28,7 @@ constexpr size_t kMergedDetailBytesMax = 4 * kDetailBytesMax;
 constexpr uint32_t kClusterCrashesMin = 3;
 constexpr uint32_t kUnexplainedElectionsMin = 3;
 constexpr double kFullPartOfQuota = 0.8;
+// The median of the members' clocks counts as the right time.
 constexpr float kClockSkewSecondsMax = 1;
 
 std::string JoinKeyOf(const v1::MemberOverview& member) {

@@ -2,7 +2,8 @@
 
 // The handles of everything a member counts, under etcd's metric names so that existing dashboards
 // and alerts work. Names, labels and buckets are etcd's; compatibility.md says which of its
-// metrics are missing and why.
+// metrics are missing. The histograms of apply and range durations are missing because they
+// would cost one or two clock reads per request.
 //
 //   base::Metrics metrics;
 //   ServerMetrics counts(&metrics);

@@ -27,7 +27,7 @@ namespace etcdd::proxy {
 struct GrpcProxyOptions {
   // Serializable reads never go back in time, whichever member answers.
   bool ordered_reads = false;
-  // A line for each unary request, without its content.
+  // A line for each unary request. It leaves out the content, which may include passwords.
   bool log_requests = false;
 };
 

@@ -147,6 +147,7 @@ void CallLoad::Add(CallContext& call, const Sample& sample, double weight) {
   EndPeriodLater();
   const Route& route = *call.admission().route;
   if (!route.is_stream) authorizer_->LearnName(call);
+  // A Lock or a Campaign adds no time, because it waits for other clients.
   const bool is_timed =
       sample.took_ns >= 0 && route.method->permission != Permission::kReadQueueWriteOwn;
   const top::Amount amount = {sample.is_request ? 1.0 : 0.0, static_cast<double>(sample.bytes),

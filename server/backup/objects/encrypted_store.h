@@ -6,7 +6,7 @@
 // An object is a header and pieces of 64 KiB, each sealed with AES-256-GCM. Its key is derived from
 // the key file, a random salt and its name. A piece's nonce holds its number and whether it is the
 // last. So a reader detects a changed, reordered, truncated or renamed object, and returns only
-// authenticated bytes. docs/reference/backup-stores.md has the format.
+// authenticated bytes. docs/spec/archive-format.md has the format.
 
 #include <memory>
 #include <optional>

@@ -11,7 +11,7 @@
 namespace etcdd::archive {
 namespace {
 
-// The store's own retries take less.
+// A step that hangs must not keep the view's disk space in use. The store's own retries take less.
 constexpr absl::Duration kBaseStepTimeout = absl::Minutes(5);
 
 // For a directory, which may be on the WAL's disk.

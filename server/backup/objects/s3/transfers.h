@@ -13,6 +13,7 @@
 
 namespace etcdd::objects {
 
+// A download asks for this much at a time, so that it repeats only one range after a failure.
 inline constexpr uint64_t kRangeBytes = uint64_t{4} << 20;
 
 // `client` must outlive these. `key` begins with the prefix.

@@ -42,7 +42,9 @@ class Connection:
         self._calls: dict[int, _Call] = {}
         self._next_stream = 1
         self._window = self._initial_window = _DEFAULT_WINDOW
-        self._input = bytearray()
+        # All reads use this buffer. The page faults of new ones would slow down large replies.
+        self._input = memoryview(bytearray(1 << 18))
+        self._filled = 0
         self._output = [http2_frames.PREFACE, http2_frames.WIDE_SETTINGS,
                         http2_frames.WIDE_CONNECTION]
         self._consumed = 0
@@ -69,7 +71,7 @@ class Connection:
             self.socket.sendall(b"".join(self._output))
             self._output.clear()
 
-    def _on_frame(self, kind: int, flags: int, stream: int, payload: bytearray) -> None:
+    def _on_frame(self, kind: int, flags: int, stream: int, payload: memoryview) -> None:
         call = self._calls.get(stream)
         if kind == _DATA:
             self._consumed += len(payload)
@@ -83,19 +85,21 @@ class Connection:
         elif kind == _WINDOW_UPDATE and call:
             call.credit += int.from_bytes(payload, "big")
         elif kind == _PING and not flags & _ACK:
-            self._output.append(frame(_PING, _ACK, 0, payload))
+            self._output.append(frame(_PING, _ACK, 0, bytes(payload)))
         elif kind == _SETTINGS and not flags & _ACK:
             settings = dict(struct.iter_unpack(">HI", payload))
             self._initial_window = settings.get(_INITIAL_WINDOW_SETTING, self._initial_window)
             self._output.append(frame(_SETTINGS, _ACK, 0, b""))
 
     def on_readable(self) -> None:
-        if not (received := self.socket.recv(1 << 18)):
+        if not (received := self.socket.recv_into(self._input[self._filled:])):
             raise ConnectionError("the server has closed the connection")
-        self._input += received
-        while len(self._input) >= (end := 9 + int.from_bytes(self._input[:3], "big")):
-            self._on_frame(*struct.unpack_from(">BBI", self._input, 3), self._input[9:end])
-            del self._input[:end]
+        rest = self._input[:self._filled + received]
+        while len(rest) >= (end := 9 + int.from_bytes(rest[:3], "big")):
+            self._on_frame(*struct.unpack_from(">BBI", rest, 3), rest[9:end])
+            rest = rest[end:]
+        self._filled = len(rest)
+        self._input[:self._filled] = rest
         if self._consumed > 1 << 20:
             self._output.append(frame(_WINDOW_UPDATE, 0, 0, struct.pack(">I", self._consumed)))
             self._consumed = 0

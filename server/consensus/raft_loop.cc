@@ -211,13 +211,7 @@ void RaftLoop::HandleReady() {
   StartWalJob();
   if (!ready_.storage_apply.has_value() || stopped_) return;
   if (parts_.progress != nullptr) parts_.progress->OnCommitted(ready_.storage_apply->entries);
-  raft::Message apply = *std::exchange(ready_.storage_apply, std::nullopt);
-  if (parts_.after_output == nullptr || !waiting_applies_.empty() || IsAlone()) {
-    return Apply(std::move(apply));
-  }
-  // A write passes up to four loops. Its messages must not wait in each for earlier writes' apply.
-  waiting_applies_.push_back(std::move(apply));
-  parts_.after_output->Post(lifetime_.Guard([this] { ContinueApply(); }));
+  Apply(*std::exchange(ready_.storage_apply, std::nullopt));
 }
 
 void RaftLoop::Apply(raft::Message apply) {

@@ -92,8 +92,6 @@ class RaftLoop final : public LogRetention {
   struct Parts {
     base::Strand* strand = nullptr;
     const base::Clock* clock = nullptr;
-    // Runs a task on `strand`, once the messages for other members have left; null: at once.
-    base::Executor* after_output = nullptr;
     Application* application = nullptr;
     WalWriter::Parts writer;
     // Reads entries back from the WAL's files, and closes those.
@@ -251,7 +249,7 @@ class RaftLoop final : public LogRetention {
   bool wal_blocks_apply_ = false;
   std::vector<base::Task> entry_readers_;
   uint64_t received_index_ = 0;  // of the newest snapshot received from another member
-  std::vector<raft::Message> waiting_applies_;  // not empty: ContinueApply is to come
+  std::vector<raft::Message> waiting_applies_;  // not empty: the application takes its time
   bool install_running_ = false;
   std::shared_ptr<const raft::Snapshot> next_to_install_;  // the newest one
   std::vector<raft::Message> held_responses_;  // until all are installed

@@ -240,7 +240,6 @@ class Daemon {
   EtcdServer::Parts ServerParts() {
     EtcdServer::Parts parts;
     parts.strand = &loop_;
-    parts.after_output = &loop_.after_output();
     parts.wal_strand = wal_strand_.get();
     parts.quick_wal = &loop_.between_turns();
     parts.background = background_.get();

@@ -244,7 +244,6 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   own_.raft = std::make_unique<consensus::RaftLoop>(
       consensus::RaftLoop::Parts{.strand = parts_.strand,
                                  .clock = parts_.clock,
-                                 .after_output = parts_.after_output,
                                  .application = this,
                                  .writer = writer,
                                  .reader = parts_.cold_reader,

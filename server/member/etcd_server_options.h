@@ -87,8 +87,6 @@ struct EtcdServerOptions {
 // Borrowed, outliving the server, unless owned by their type.
 struct EtcdServerParts {
   base::Strand* strand = nullptr;
-  // Runs a task on `strand`, once the messages for other members have left; null: at once.
-  base::Executor* after_output = nullptr;
   base::Executor* wal_strand = nullptr;  // writes and syncs the WAL
   // Does that for small batches without waking a thread (ADR 0002); null: `wal_strand` does.
   base::Executor* quick_wal = nullptr;

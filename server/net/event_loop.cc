@@ -146,7 +146,7 @@ void EventLoop::RunBlockingTask() {
 void EventLoop::Turn(absl::Duration wait_max) {
   owner_.store(std::this_thread::get_id(), std::memory_order_relaxed);
   if (!next_hooks_.empty() || !end_hooks_.empty() || !last_hooks_.empty() ||
-      !after_hooks_.empty() || !tasks_.empty() || !after_output_.queue.empty() ||
+      !after_hooks_.empty() || !tasks_.empty() ||
       foreign_pending_.load(std::memory_order_acquire)) {
     wait_max = absl::ZeroDuration();
   } else if (wait_max > absl::ZeroDuration()) {
@@ -160,14 +160,6 @@ void EventLoop::Turn(absl::Duration wait_max) {
 }
 
 void EventLoop::FinishTurn() {
-  RunTasksAndHooks();
-  if (after_output_.queue.empty()) return;
-  for (base::Task& task : after_output_.queue) tasks_.push_back(std::move(task));
-  after_output_.queue.clear();
-  RunTasksAndHooks();
-}
-
-void EventLoop::RunTasksAndHooks() {
   RunTaskRounds();
   RunHooks(&end_hooks_, &running_hooks_);
   RunHooks(&last_hooks_, &running_hooks_);

@@ -10,15 +10,14 @@
 //   3. hooks deferred to the end of the turn run once each: connections write their output here, so
 //      all replies of a turn leave in one write per connection
 //   4. hooks that asked to be last, in the same way; then those that hand work to other threads
-//   5. tasks that let the output go first (after_output), and then steps 2 to 4 once more
-//   6. a call that may block (between_turns), and after it steps 2 to 5 once more
+//   5. a call that may block (between_turns), and after it steps 2 to 4 once more
 //
 // A turn without work of ours allocates nothing; Post from the loop's own thread makes no system
 // call. Readiness is edge-triggered and a descriptor is registered once, so a turn costs one wait
 // plus the reads and writes themselves.
 //
 // Thread-safe: Post, PostAfter, Cancel, Stop. Everything else: the loop's thread (or before Run).
-// While step 6 hangs, "the loop's thread" is another one: keep no state of the loop thread-local.
+// While step 5 hangs, "the loop's thread" is another one: keep no state of the loop thread-local.
 
 #include <atomic>
 #include <cstdint>
@@ -84,10 +83,6 @@ class EventLoop final : public base::Strand {
   // Ends Run after the current turn.
   void Stop();
 
-  // Runs tasks in this turn, once the connections have written what they have. Post on the loop's
-  // thread only.
-  base::Executor& after_output() { return after_output_; }
-
   // Runs tasks that are short but may hang, one at a time and without waking a thread. Another
   // thread runs the loop while one lasts (standby_thread.h), so a task must treat the loop as a
   // foreign thread does. Post on the loop's thread only. Run does not return before all have run.
@@ -117,7 +112,7 @@ class EventLoop final : public base::Strand {
   void Forget(TurnHook* hook);
 
  private:
-  struct TaskQueue final : base::Executor {
+  struct BlockingTasks final : base::Executor {
     void Post(base::Task task) override { queue.push_back(std::move(task)); }
     std::deque<base::Task> queue;
   };
@@ -132,10 +127,9 @@ class EventLoop final : public base::Strand {
     return owner_.load(std::memory_order_relaxed) == std::this_thread::get_id();
   }
   void Wake();
-  // Steps 1 to 5, and their part from the tasks on.
+  // Steps 1 to 4, and their part from the tasks on.
   void Turn(absl::Duration wait_max);
   void FinishTurn();
-  void RunTasksAndHooks();
   void RunBlockingTask();
   absl::Duration TimeToNextTimer();
   void DispatchReady(int wait_ms);
@@ -164,8 +158,7 @@ class EventLoop final : public base::Strand {
   void* ready_batch_ = nullptr;  // epoll events not yet handled, for Unwatch
   int ready_begin_ = 0;
   int ready_end_ = 0;
-  TaskQueue after_output_;
-  TaskQueue between_turns_;
+  BlockingTasks between_turns_;
   std::unique_ptr<StandbyThread> standby_;
 
   absl::Mutex mu_;

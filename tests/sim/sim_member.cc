@@ -55,7 +55,6 @@ struct SimMember::Run {
     parts.host = &host;
     parts.history = history;
     parts.server.strand = &host.loop();
-    parts.server.after_output = &host.loop();
     parts.server.wal_strand = &*wal;
     parts.server.background = &*background;
     parts.server.hasher = &*background;

@@ -82,26 +82,6 @@ class LeaderTest : public ::testing::Test {
   MemberFixture member_;
 };
 
-TEST_F(LeaderTest, ItTellsOfACommitBeforeItAppliesTheEntry) {
-  member_.after_output.held = true;
-  const OutcomePointer put = member_.PutLater("key", "value");
-  member_.Run();
-  const raft::Message append = transport_.sent.back();
-  ASSERT_EQ(append.entries.size(), 1);
-  transport_.sent.clear();
-  const int64_t revision = member_.server->store().revision();
-
-  Answer(append);
-  member_.Run();
-  ASSERT_FALSE(transport_.sent.empty());
-  EXPECT_EQ(transport_.sent.back().commit, append.entries.back().index);
-  EXPECT_EQ(member_.server->store().revision(), revision);
-
-  member_.after_output.Release();
-  member_.Run();
-  EXPECT_EQ(member_.server->store().revision(), revision + 1);
-}
-
 // An expiry is decided from the log as it is, so a grant of the same id must not get before it.
 TEST_F(LeaderTest, NoProposalOvertakesOneOfTheLeaderAlone) {
   using apply::RequestKind;

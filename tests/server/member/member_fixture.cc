@@ -42,8 +42,6 @@ absl::Status MemberFixture::Start(bool wait_until_ready) {
   parts.decider = &reader;
   parts.history = strands_[3].get();
   wal.strand = strands_[2].get();
-  after_output.strand = parts.strand;
-  parts.after_output = &after_output;
   parts.wal_strand = &wal;
   parts.clock = &clock;
   parts.clients = &clients;

@@ -112,7 +112,6 @@ class MemberFixture {
   BootstrapOptions bootstrap;
   consensus::Transport* transport = nullptr;
   HeldReader reader;
-  HeldReader after_output;
   HeldReader wal;  // the thread that writes it
   base::ClientMemory clients;
   std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install_image;

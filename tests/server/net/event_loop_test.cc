@@ -106,24 +106,6 @@ TEST_F(EventLoopTest, EndOfTurnHooksRunOnceAfterAllTasks) {
   EXPECT_EQ(hook.count, 1);
 }
 
-TEST_F(EventLoopTest, TasksAfterOutputRunBetweenTwoWritesOfOneTurn) {
-  CountingHook write;
-  std::vector<int> writes_before;
-  loop_.Post([&] {
-    loop_.after_output().Post([&] {
-      writes_before.push_back(write.count);
-      loop_.AtEndOfTurn(&write);
-      loop_.after_output().Post([&] { writes_before.push_back(write.count); });
-    });
-    loop_.AtEndOfTurn(&write);
-  });
-  Turn();
-  EXPECT_THAT(writes_before, ElementsAre(1));
-  EXPECT_EQ(write.count, 2);
-  loop_.RunTurn(absl::InfiniteDuration());  // it must not wait for input
-  EXPECT_THAT(writes_before, ElementsAre(1, 2));
-}
-
 TEST_F(EventLoopTest, HooksMayQueueThemselvesForTheNextTurnAndBeForgotten) {
   CountingHook hook;
   hook.action = [&] { loop_.NextTurn(&hook); };

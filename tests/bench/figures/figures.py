@@ -29,7 +29,7 @@ from sections import SECTIONS, Runs, Settings, Step
 
 _SCRIPTS = Path(__file__).resolve().parents[1]
 _ROOT = _SCRIPTS.parents[1]
-_RUNS = "etcd:25000=3,5000=1,50000=3,130000=3"
+_RUNS = "etcd:25000=3,5000=1,50000=1,80000=1,100000=1"
 _QUICK_RUNS = "etcd:100=1,200=1"
 
 

@@ -134,6 +134,11 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
     std::printf("%s: revision %ld, %lu revisions of keys, log up to index %lu\n",
                 damaged == 0 ? "whole" : "can be read", report.revision, report.records,
                 report.last_index);
+    // After a crash, the figures could make data with writes look empty.
+    if (report.last_index > report.index) {
+      std::printf("The revisions leave out the writes after index %lu, which are only in the WAL\n",
+                  report.index);
+    }
   }
   if (damaged == 0) return absl::OkStatus();
   return absl::DataLossError(

@@ -11,7 +11,7 @@ import grpc
 
 import api
 import wal_file
-from backup_case import utl_json
+from backup_case import utl_binary, utl_json
 from case import ProcessesTest
 
 IS_ROOT = os.geteuid() == 0
@@ -59,6 +59,16 @@ class SalvageTest(ProcessesTest):
         self.assertGreater(report["entries"], 0)
         self.assertEqual(self.keys(new), 190)
         self.assertEqual({path: os.stat(path).st_mtime_ns for path in self.files(m)}, before)
+
+    def test_check_says_when_its_figures_leave_out_writes(self):
+        def checked():
+            return subprocess.check_output([utl_binary(), "check", m.data_dir], text=True)
+
+        m = self.killed()
+        self.assertRegex(checked(), r"^whole: .*\n.* leave out the writes after index \d+")
+        self.assertEqual(self.keys(m.start()), 190)
+        m.terminate()
+        self.assertRegex(checked(), r"^whole: revision 192, .*\n\Z")
 
     def test_an_unfinished_repair_is_not_whole(self):
         m = self.killed()

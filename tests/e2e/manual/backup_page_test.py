@@ -137,14 +137,16 @@ class BackupPageTest(reader.PageTest):
 
     def test_a_snapshot_file(self):
         desk, m1, *_ = self.init_cluster()
-        *save, export = self.below("Snapshot files")
+        *save, export, copy = self.below("Snapshot files")
         self.assert_value(desk, "greeting", "hello", "https://10.0.0.1:2379")
         self.follow(save, desk)
         desk.do("etcdctl put greeting later")
         self.assert_value(desk, "greeting", "later", "https://10.0.0.1:2379")
         m1.do("systemctl stop etcdd")
-        self.follow(export, desk)
-        self.assertIn("revision 3", m1.do("etcddutl check backup.db"))
+        desk.do("mv backup.db earlier.db")
+        self.follow([export, copy], desk)
+        self.assertIn("revision 3", desk.do("etcddutl check backup.db"))
+        desk.do("mv earlier.db backup.db")
 
         desk.do("head -c 9000 backup.db >part.db")
         self.assert_changes_nothing(desk, "part.db", "snapshot.db")

@@ -67,7 +67,6 @@ class DamagePageTest(reader.PageTest):
 
     def salvage_and_restore(self, damage, count):
         desk, *machines = self.cluster(count)
-        m1, *others = machines
         check, = self.below("Check a data directory")
         self.follow(check, desk)
         for m in machines:
@@ -75,14 +74,9 @@ class DamagePageTest(reader.PageTest):
         code, output = desk.run(check.text)
         self.assertNotEqual(code, 0)
         self.assertIn("is damaged", output)
-        self.follow(self.below("Salvage the data"), m1)
-        restore = f"etcddutl restore {m1.path('saved.db')} {SETTINGS}"
-        output = m1.do(restore)
-        for m in others:
-            flags = re.search("restore the other members with: (.*)", output)[1]
-            m.do(f"{restore} {flags}")
-        for m in machines:
-            m.do("systemctl start --no-block etcdd")
+        *salvage, copy, restore = self.below("Salvage the data")
+        self.follow(salvage, machines[0])
+        self.follow([copy, restore], desk)
         self.assert_all_data(desk, machines)
 
     def test_salvage_of_a_single_member(self):

@@ -39,6 +39,10 @@ case $* in
     done
     exec cp "$@" "/proc/$shell/cwd/"
     ;;
+  'scp '*:*' .')
+    find_shell "${2%:*}"
+    exec cp "/proc/$shell/cwd/${2#*:}" .
+    ;;
   'systemctl daemon-reload') ;; # each start reads the unit
   'systemctl is-enabled '*) exit 1 ;; # these machines never boot
   'systemctl is-active '*) find_state && echo $state && [ $state = active ] || exit 3 ;;

@@ -91,7 +91,8 @@ probe() {
   sed -n "s/^\([0-9a-f]*\) $(program_stamp)\$/package \1/p" $package_record
   data=$(setting ETCD_DATA_DIR) wal=$(setting ETCD_WAL_DIR)
   ls "${wal:-${data:-/var/lib/etcdd}/member/wal}"/*.wal >/dev/null && echo data
-  if [ -n "$path" ]; then
+  # In a container, root may lack the right to read the link.
+  if [ -d "${running%/exe}" ]; then
     # Without settings, the package's cluster of one has its metrics on the client port.
     url=$(setting ETCD_LISTEN_METRICS_URLS)
     metrics "${url:-http://127.0.0.1:2379}" |

@@ -273,8 +273,12 @@ keep_program() {
 
 has_new_program() {
   running=/proc/$(member_process)/exe
-  path=$(readlink "$running") || return 1
-  [ "$path" != "${path% (deleted)}" ] && ! same "$running" "${path% (deleted)}"
+  if path=$(readlink "$running"); then
+    [ "$path" != "${path% (deleted)}" ] && ! same "$running" "${path% (deleted)}"
+  else
+    # In a container, root may lack the right to read that link. Then every package counts as new.
+    [ -d "${running%/exe}" ] && [ -n "$package" ]
+  fi
 }
 
 has_exited() {

@@ -64,12 +64,19 @@ class UpgradesPageTest(reader.PageTest):
         desk.do("sed -i '$a ETCD_AUTO_COMPACTION_MIN_RETENTION=5m' cluster/*/etcdd.env")
         desk.do(_APPLY + " --package old.deb")
         self.assert_all_run(released.program(commit), desk, machines)
+        return desk, machines
 
     def test_from_1_2(self):
         self.change_and_upgrade("dd0a5ec8")
 
     def test_from_1_3(self):
-        self.change_and_upgrade("1bfefc37")
+        desk, machines = self.change_and_upgrade("1bfefc37")
+        # As in a container, root cannot see which program a process of another user runs.
+        for m in machines:
+            m.write("/usr/local/bin/sh",
+                    '#!/bin/sh\nexec setpriv --bounding-set -sys_ptrace /bin/sh "$@"\n', 0o755)
+        self.follow(self.below("Upgrade a cluster"), desk)
+        self.assert_all_run(self.programs()["etcdd"], desk, machines)
 
 
 if __name__ == "__main__":

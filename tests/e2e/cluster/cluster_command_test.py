@@ -237,6 +237,15 @@ class ClusterCommandTest(reader.PageTest):
         self.desk.do(APPLY)
         m1.do("test ! -e /etc/etcdd/backup.key")
 
+    def test_the_cluster_of_one_that_a_package_has_started_in_a_container(self):
+        self.desk, m1 = self.machine("desk"), self.machine("m1")
+        self.desk.do("etcddutl init m1=10.0.0.1")
+        m1.do("systemctl start etcdd")
+        m1.hide_programs_from_ssh()
+        self.assertIn("Dry run", self.desk.do(APPLY + " --dry-run"))
+        m1.insist("etcdctl put greeting hello")
+        self.fails(APPLY, "has a member of another cluster")
+
     def kill_restore_when(self, command, has_come):
         log = self.desk.start(f"sh -c 'echo $$ >pid; exec {command}'")
         machine.until("the moment", lambda: has_come(log.read_text()))

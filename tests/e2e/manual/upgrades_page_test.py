@@ -71,10 +71,8 @@ class UpgradesPageTest(reader.PageTest):
 
     def test_from_1_3(self):
         desk, machines = self.change_and_upgrade("1bfefc37")
-        # As in a container, root cannot see which program a process of another user runs.
         for m in machines:
-            m.write("/usr/local/bin/sh",
-                    '#!/bin/sh\nexec setpriv --bounding-set -sys_ptrace /bin/sh "$@"\n', 0o755)
+            m.hide_programs_from_ssh()
         self.follow(self.below("Upgrade a cluster"), desk)
         self.assert_all_run(self.programs()["etcdd"], desk, machines)
 

@@ -128,6 +128,11 @@ class Machine:
         self.path(path).write_text(text, "utf-8")
         self.path(path).chmod(mode)
 
+    def hide_programs_from_ssh(self):
+        """As in a container, root cannot see which program a process of another user runs."""
+        self.write("/usr/local/bin/sh",
+                   '#!/bin/sh\nexec setpriv --bounding-set -sys_ptrace /bin/sh "$@"\n', 0o755)
+
     def install(self, name, program):
         """Makes it /usr/local/bin/NAME; with a slash, that path. A mount, not a link: the user
         etcdd may have no way to the original."""

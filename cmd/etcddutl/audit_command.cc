@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/time/clock.h"
 #include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/subcommands.h"
-#include "server/base/log/log_rotation.h"
 #include "server/base/status_macros.h"
 #include "server/rpc/audit/verify.h"
 
@@ -19,10 +19,10 @@ struct AuditFlags {
   std::string hash;
 };
 
-std::string ChainAsText(const audit::Verdict& verdict, size_t files) {
+std::string ChainAsText(const audit::Verdict& verdict) {
   std::string text = absl::StrFormat("The chain is whole: seq %d to %d in %d %s.\nLast hash: %s\n",
-                                     verdict.first_seq, verdict.last.seq, files,
-                                     files == 1 ? "file" : "files", verdict.last.hash);
+                                     verdict.first_seq, verdict.last.seq, verdict.files,
+                                     verdict.files == 1 ? "file" : "files", verdict.last.hash);
   if (verdict.first_seq > 1) text += "Earlier lines are not in these files.\n";
   const auto tell = [&text](const char* what, uint64_t count, const char* more) {
     if (count > 0) absl::StrAppend(&text, what, ": ", count, ".", more, "\n");
@@ -35,11 +35,11 @@ std::string ChainAsText(const audit::Verdict& verdict, size_t files) {
   return text;
 }
 
-std::string ChainAsJson(const audit::Verdict& verdict, size_t files) {
+std::string ChainAsJson(const audit::Verdict& verdict) {
   return absl::StrFormat(R"({"files":%d,"lines":%d,"first_seq":%d,"last_seq":%d,"last_hash":"%s",)"
                          R"("dropped_lines":%d,"crashes":%d,"torn_end":%s,)"
                          R"("omitted_lines":%d,"gaps":%d}%s)",
-                         files, verdict.lines, verdict.first_seq, verdict.last.seq,
+                         verdict.files, verdict.lines, verdict.first_seq, verdict.last.seq,
                          verdict.last.hash, verdict.dropped_lines, verdict.crashes,
                          verdict.has_torn_end ? "true" : "false", verdict.omitted_lines,
                          verdict.gaps, "\n");
@@ -55,13 +55,12 @@ absl::Status VerifyAuditLog(const AuditFlags& flags, const std::string& form) {
     return absl::InvalidArgumentError("audit verify prints simple or json");
   }
   const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem();
-  std::vector<std::string> paths;
-  if (flags.paths.size() == 1) {
-    ETCDD_ASSIGN_OR_RETURN(paths, base::OldLogPaths(*fs, flags.paths.front()));
-  }
-  paths.insert(paths.end(), flags.paths.begin(), flags.paths.end());
-  const absl::StatusOr<audit::Verdict> checked = audit::Verify(*fs, paths, flags.hash);
-  if (absl::IsDataLoss(checked.status()) && flags.paths.size() > 1 && IsEachWhole(*fs, paths)) {
+  const std::vector<std::string>& paths = flags.paths;
+  const auto pause = [] { absl::SleepFor(absl::Milliseconds(10)); };
+  const absl::StatusOr<audit::Verdict> checked =
+      paths.size() == 1 ? audit::VerifyWithRotatedFiles(*fs, paths.front(), pause, flags.hash)
+                        : audit::Verify(*fs, paths, flags.hash);
+  if (absl::IsDataLoss(checked.status()) && paths.size() > 1 && IsEachWhole(*fs, paths)) {
     return absl::DataLossError(absl::StrCat(
         "each file is whole, but they are not one chain. Each member has a chain of its own: check "
         "each member's log alone.\nIf these are one member's files, oldest first: ",
@@ -78,7 +77,7 @@ absl::Status VerifyAuditLog(const AuditFlags& flags, const std::string& form) {
         "was rotated away");
   }
   const auto print = form == "json" ? ChainAsJson : ChainAsText;
-  std::fputs(print(verdict, paths.size()).c_str(), stdout);
+  std::fputs(print(verdict).c_str(), stdout);
   return absl::OkStatus();
 }
 

@@ -26,6 +26,7 @@ BANNED = [
      ["cmd/etcddutl/doctor/checked_overview.cc", "cmd/etcddutl/usage/levels.cc",
       "cmd/etcddutl/cluster/fleet.cc",
       "cmd/etcddutl/resize_command.cc",  # they ask a member again
+      "cmd/etcddutl/audit_command.cc",  # it waits until a member has rotated its log
       "tests/bench/cleanup_bench.cc",  # it waits until the process stops writing
       "server/base/disk/write_pacer.cc"],  # it slows down a job that has its own thread
      "post a timer on a Strand, or wait for the event; tests advance FakeClock"),

@@ -5,18 +5,21 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
+#include "server/base/log/log_rotation.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::audit {
 namespace {
 
 constexpr size_t kReadBytes = 1 << 20;
+constexpr int kAttemptsMax = 200;
 
 class Verifier {
  public:
   explicit Verifier(std::string_view wanted_hash) : wanted_hash_(wanted_hash) {}
 
   absl::Status CheckFile(base::File& file, const std::string& path, bool is_last) {
+    ++verdict_.files;
     uint64_t number = 1;
     const auto broken = [&](const std::string& why) {
       return absl::DataLossError(absl::StrCat(path, ", line ", number, ": ", why));
@@ -91,16 +94,49 @@ class Verifier {
   bool has_stopped_ = false;
 };
 
+absl::StatusOr<Verdict> CheckFiles(base::FileSystem& fs, absl::Span<const std::string> old_paths,
+                                   base::File& newest, const std::string& newest_path,
+                                   std::string_view wanted_hash) {
+  Verifier verifier(wanted_hash);
+  for (const std::string& path : old_paths) {
+    ETCDD_ASSIGN_OR_RETURN(const auto file, fs.Open(path, base::OpenMode::kRead));
+    ETCDD_RETURN_IF_ERROR(verifier.CheckFile(*file, path, /*is_last=*/false));
+  }
+  ETCDD_RETURN_IF_ERROR(verifier.CheckFile(newest, newest_path, /*is_last=*/true));
+  return verifier.verdict();
+}
+
 }  // namespace
 
 absl::StatusOr<Verdict> Verify(base::FileSystem& fs, const std::vector<std::string>& paths,
                                std::string_view wanted_hash) {
-  Verifier verifier(wanted_hash);
-  for (const std::string& path : paths) {
-    ETCDD_ASSIGN_OR_RETURN(const auto file, fs.Open(path, base::OpenMode::kRead));
-    ETCDD_RETURN_IF_ERROR(verifier.CheckFile(*file, path, &path == &paths.back()));
+  ETCDD_ASSIGN_OR_RETURN(const auto newest, fs.Open(paths.back(), base::OpenMode::kRead));
+  return CheckFiles(fs, {paths.data(), paths.size() - 1}, *newest, paths.back(), wanted_hash);
+}
+
+absl::StatusOr<Verdict> VerifyWithRotatedFiles(base::FileSystem& fs, const std::string& path,
+                                               absl::FunctionRef<void()> pause,
+                                               std::string_view wanted_hash) {
+  for (int attempt = 1; attempt <= kAttemptsMax; ++attempt) {
+    ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> old_paths, base::OldLogPaths(fs, path));
+    const auto has_rotated = [&] {
+      return base::OldLogPaths(fs, path).value_or(old_paths) != old_paths;
+    };
+    // An open file keeps its lines when the member renames it.
+    const auto newest = fs.Open(path, base::OpenMode::kRead);
+    if (has_rotated()) continue;
+    if (absl::IsNotFound(newest.status()) && !old_paths.empty() && attempt < kAttemptsMax) {
+      pause();
+      continue;
+    }
+    ETCDD_RETURN_IF_ERROR(newest.status());
+    absl::StatusOr<Verdict> verdict = CheckFiles(fs, old_paths, **newest, path, wanted_hash);
+    // A rotation deletes the oldest file. A broken chain is never checked again, because its file
+    // may be the next to go.
+    if (!absl::IsNotFound(verdict.status()) || !has_rotated()) return verdict;
   }
-  return verifier.verdict();
+  return absl::UnavailableError(absl::StrCat(
+      "the member rotates ", path, " faster than it can be read; raise --audit-log-max-bytes"));
 }
 
 }  // namespace etcdd::audit

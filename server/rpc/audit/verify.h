@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "server/base/file_system.h"
 #include "server/rpc/audit/chain.h"
@@ -15,6 +16,7 @@
 namespace etcdd::audit {
 
 struct Verdict {
+  uint64_t files = 0;
   uint64_t lines = 0;
   uint64_t first_seq = 0;  // above 1: earlier lines are not in these files
   Link last;
@@ -28,9 +30,15 @@ struct Verdict {
   bool has_wanted_hash = false;
 };
 
-// `paths`: oldest first. `wanted_hash`: the hash of a line that the chain should contain. DataLoss
-// names the first line that breaks the chain; other errors are I/O errors.
+// `paths`: at least one, oldest first. `wanted_hash`: the hash of a line that the chain should
+// contain. DataLoss names the first line that breaks the chain; other errors are I/O errors.
 absl::StatusOr<Verdict> Verify(base::FileSystem& fs, const std::vector<std::string>& paths,
                                std::string_view wanted_hash = {});
+
+// The same for the log at `path` and its rotated files. A member may write and rotate it meanwhile.
+// During a rotation, `path` is missing for a moment. `pause` runs between the attempts to open it.
+absl::StatusOr<Verdict> VerifyWithRotatedFiles(base::FileSystem& fs, const std::string& path,
+                                               absl::FunctionRef<void()> pause,
+                                               std::string_view wanted_hash = {});
 
 }  // namespace etcdd::audit

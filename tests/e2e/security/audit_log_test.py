@@ -2,7 +2,6 @@
 
 import collections
 import datetime
-import glob
 import hashlib
 import json
 import os
@@ -23,37 +22,12 @@ import faulty_disk
 import logins
 import member
 import released
+from audit_files import changes_of, entries_of, lines_of, rotated_files, text_of, verify, with_log
 from case import ProcessesTest
+from checked_writer import CheckedWriter
 from etcdctl import Etcdctl
 from http_pages import fetch, metric
 from usage_case import call as usage_call
-
-
-def with_log(m, *flags, folder=None):
-    m.audit = os.path.join(folder or m.scratch, "audit.log")
-    m.args += ["--audit-log-path", m.audit, *flags]
-    return m
-
-
-def text_of(m):
-    paths = [*sorted(glob.glob(m.audit.replace(".log", "-*.log"))), m.audit]
-    return "".join(pathlib.Path(path).read_text("utf-8") for path in paths)
-
-
-def lines_of(m):
-    return [json.loads(line) for line in text_of(m).split("\n")[:-1]]
-
-
-def changes_of(*members):
-    """(revision, keys) of all lines that say they made a revision."""
-    return sorted((line["revision"], sorted(line["keys"]))
-                  for m in members for line in lines_of(m) if line.get("changed"))
-
-
-def entries_of(m):
-    """The lines of changes, by their index."""
-    return {line["index"]: line for line in lines_of(m)
-            if "index" in line and not line["method"].startswith("audit/")}
 
 
 def history_of(client):
@@ -64,11 +38,6 @@ def history_of(client):
 
 def time_of(line):
     return datetime.datetime.fromisoformat(line["time"].replace("Z", "+00:00"))
-
-
-def verify(m, *flags):
-    return subprocess.run([backup_case.utl_binary(), "audit", "verify", m.audit, *flags],
-                          capture_output=True, text=True, check=False)
 
 
 def dropped(m):
@@ -121,11 +90,23 @@ class AuditLogTest(ProcessesTest):
         history = history_of(clients[0])
         for m in cluster.members:
             self.until("each log has all of it", lambda m=m: "evoke" in text_of(m))
+        for m in cluster.members:
+            m.terminate()
             self.assertLessEqual({revision for revision, _ in history},
                                  {line["revision"] for line in entries_of(m).values()})
             self.assertGreater(self.verdict(m)["files"], 1)
             self.assertNotIn("VALUE", text_of(m))
             self.assertEqual(os.stat(m.audit).st_mode & 0o777, 0o600)
+
+    def test_rotations_during_a_check_break_no_chain(self):
+        for files in 1, 200:
+            with self.subTest(files=files):
+                m = with_log(self.member(), "--audit-log-max-bytes=4096",
+                             f"--audit-log-max-files={files}").start()
+                with CheckedWriter([[m]], 2000, prefix=b"k" * 200):
+                    self.until("a rotation", lambda m=m: rotated_files(m))
+                    ends = {self.verdict(m)["last_seq"] for _ in range(50)}
+                self.assertGreater(len(ends), 1)
 
     def test_each_member_records_every_kind_of_change(self):
         cluster = self.cluster(2, "--bcrypt-cost=4", "--strict-reconfig-check=false")

@@ -1,8 +1,10 @@
 // The audit log's files and queue on a disk that fills, fails, stalls and forgets.
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gmock/gmock.h"
@@ -22,6 +24,36 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 constexpr char kPath[] = "/log/audit.log";
+
+// A reader's view of a disk. `meanwhile` runs before each listing, and before each file is opened.
+class InterruptedReader final : public base::FileSystem {
+ public:
+  InterruptedReader(base::FileSystem* fs, std::function<void()> meanwhile)
+      : fs_(fs), meanwhile_(std::move(meanwhile)) {}
+
+  absl::StatusOr<std::unique_ptr<base::File>> Open(const std::string& path,
+                                                   base::OpenMode mode) override {
+    meanwhile_();
+    return fs_->Open(path, mode);
+  }
+  absl::StatusOr<std::vector<std::string>> List(const std::string& path) override {
+    meanwhile_();
+    return fs_->List(path);
+  }
+  bool Exists(const std::string& path) override { return fs_->Exists(path); }
+  absl::Status Rename(const std::string&, const std::string&) override { return ReadOnly(); }
+  absl::Status RemoveFile(const std::string&) override { return ReadOnly(); }
+  absl::Status RemoveTree(const std::string&) override { return ReadOnly(); }
+  absl::Status CreateDirs(const std::string&) override { return ReadOnly(); }
+  absl::Status SyncDir(const std::string&) override { return ReadOnly(); }
+  absl::Status CheckWritable(const std::string&) override { return ReadOnly(); }
+
+ private:
+  static absl::Status ReadOnly() { return absl::PermissionDeniedError("read-only"); }
+
+  base::FileSystem* const fs_;
+  const std::function<void()> meanwhile_;
+};
 
 class AuditFileTest : public ::testing::Test {
  protected:
@@ -147,6 +179,61 @@ TEST_F(AuditFileTest, TheChainGoesOnAcrossRotationsRestartsAndAClockThatIsSetBac
   EXPECT_LT(Text().size(), 4U * 4500);
   EXPECT_GT(Checked().first_seq, 1U);
   EXPECT_EQ(Checked().crashes, 0U);
+}
+
+TEST_F(AuditFileTest, RotationsAtAnyStepOfACheckBreakNoChain) {
+  options_.old_files_max = 3;
+  Start();
+  // One rotation, or so many that all listed files are deleted.
+  for (const int writes : {1, 6}) {
+    for (int step = 1; step <= 6; ++step) {
+      while (Paths().size() < 4) Write(20);
+      const uint64_t last_before = Checked().last.seq;
+      const std::vector<std::string> paths_before = Paths();
+      int steps = 0;
+      InterruptedReader reader(&fs_, [&] {
+        if (++steps != step) return;
+        for (int i = 0; i < writes; ++i) Write(25);
+      });
+      const absl::StatusOr<Verdict> verdict = VerifyWithRotatedFiles(reader, kPath, [] {});
+      ASSERT_TRUE(verdict.ok()) << "step " << step << ": " << verdict.status();
+      EXPECT_NE(Paths(), paths_before);
+      EXPECT_EQ(verdict->files, 4U);
+      EXPECT_GE(verdict->last.seq, last_before);
+    }
+  }
+}
+
+TEST_F(AuditFileTest, ACheckWaitsForTheNewestFileAndSaysIfItStaysAway) {
+  Start();
+  for (int i = 0; i < 3; ++i) Write(25);
+  Stop();
+  const std::string text = *base::ReadFile(fs_, kPath);
+  ASSERT_TRUE(fs_.RemoveFile(kPath).ok());
+  EXPECT_TRUE(absl::IsNotFound(VerifyWithRotatedFiles(fs_, kPath, [] {}).status()));
+  EXPECT_TRUE(VerifyWithRotatedFiles(fs_, kPath, [&] { Replace(text); }).ok());
+}
+
+TEST_F(AuditFileTest, ARotationDuringACheckHidesNoChangedLine) {
+  options_.old_files_max = 1;
+  Start();
+  Write(25);
+  const std::string oldest = Paths().front();
+  ASSERT_NE(oldest, kPath);
+  fs_.Corrupt(oldest, 1000, 1);
+  int steps = 0;
+  InterruptedReader reader(&fs_, [&] {
+    if (++steps > 4) Write(25);  // the fourth step opens the changed file
+  });
+  EXPECT_TRUE(absl::IsDataLoss(VerifyWithRotatedFiles(reader, kPath, [] {}).status()));
+}
+
+TEST_F(AuditFileTest, ACheckThatNeverCatchesUpEndsWithAdvice) {
+  options_.old_files_max = 1;
+  Start();
+  InterruptedReader reader(&fs_, [&] { Write(25); });
+  EXPECT_THAT(VerifyWithRotatedFiles(reader, kPath, [] {}).status().ToString(),
+              HasSubstr("raise --audit-log-max-bytes"));
 }
 
 TEST_F(AuditFileTest, EveryChangedByteAndRemovedLineIsFound) {

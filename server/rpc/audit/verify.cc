@@ -1,6 +1,8 @@
 #include "server/rpc/audit/verify.h"
 
+#include <memory>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -11,8 +13,10 @@
 namespace etcdd::audit {
 namespace {
 
-constexpr size_t kReadBytes = 1 << 20;
+constexpr size_t kReadBytes = 2 * kLineBytesMax;
 constexpr int kAttemptsMax = 200;
+// Far below the usual limit of 1024 open files.
+constexpr size_t kHeldOldFilesMax = 100;
 
 class Verifier {
  public:
@@ -24,24 +28,23 @@ class Verifier {
     const auto broken = [&](const std::string& why) {
       return absl::DataLossError(absl::StrCat(path, ", line ", number, ": ", why));
     };
-    std::string rest;
     std::string piece;
-    for (uint64_t offset = 0;; offset += piece.size()) {
+    std::string_view rest;
+    // Each piece begins with a line, because a member that starts replaces an unfinished one.
+    for (uint64_t offset = 0;; offset += piece.size() - rest.size()) {
       ETCDD_RETURN_IF_ERROR(file.ReadAt(offset, kReadBytes, &piece));
-      if (piece.empty()) break;
       if (offset == 0 && piece.starts_with("\x1f\x8b")) {
         return absl::InvalidArgumentError(path + " is compressed; check a copy made with zcat");
       }
-      rest += piece;
-      size_t begin = 0;
-      for (size_t end = rest.find('\n'); end != std::string::npos; end = rest.find('\n', begin)) {
-        const std::string why = Check(std::string_view(rest).substr(begin, end - begin));
+      rest = piece;
+      for (size_t end = rest.find('\n'); end != std::string_view::npos; end = rest.find('\n')) {
+        const std::string why = Check(rest.substr(0, end));
         if (!why.empty()) return broken(why);
-        begin = end + 1;
+        rest.remove_prefix(end + 1);
         ++number;
       }
-      rest.erase(0, begin);
       if (rest.size() > kLineBytesMax) return broken("it is longer than any line of an audit log");
+      if (piece.size() < kReadBytes) break;
     }
     if (rest.empty()) return absl::OkStatus();
     if (!is_last) return broken("the file ends within this line");
@@ -94,15 +97,34 @@ class Verifier {
   bool has_stopped_ = false;
 };
 
-absl::StatusOr<Verdict> CheckFiles(base::FileSystem& fs, absl::Span<const std::string> old_paths,
-                                   base::File& newest, const std::string& newest_path,
+struct LogFile {
+  std::string path;
+  std::unique_ptr<base::File> file;  // null: not open yet
+};
+
+// A rotation renames the newest file and deletes the oldest ones. An open file keeps its lines.
+std::vector<LogFile> HoldFiles(base::FileSystem& fs, const std::vector<std::string>& paths) {
+  std::vector<LogFile> files;
+  files.reserve(paths.size());
+  for (const std::string& path : paths) {
+    LogFile& added = files.emplace_back(LogFile{path, nullptr});
+    if (files.size() > kHeldOldFilesMax && files.size() < paths.size()) continue;
+    // CheckFiles reports an error, after the faults of the earlier files.
+    added.file = fs.Open(path, base::OpenMode::kRead).value_or(nullptr);
+  }
+  return files;
+}
+
+absl::StatusOr<Verdict> CheckFiles(base::FileSystem& fs, std::vector<LogFile> files,
                                    std::string_view wanted_hash) {
   Verifier verifier(wanted_hash);
-  for (const std::string& path : old_paths) {
-    ETCDD_ASSIGN_OR_RETURN(const auto file, fs.Open(path, base::OpenMode::kRead));
-    ETCDD_RETURN_IF_ERROR(verifier.CheckFile(*file, path, /*is_last=*/false));
+  for (LogFile& each : files) {
+    if (each.file == nullptr) {
+      ETCDD_ASSIGN_OR_RETURN(each.file, fs.Open(each.path, base::OpenMode::kRead));
+    }
+    ETCDD_RETURN_IF_ERROR(verifier.CheckFile(*each.file, each.path, &each == &files.back()));
+    each.file.reset();
   }
-  ETCDD_RETURN_IF_ERROR(verifier.CheckFile(newest, newest_path, /*is_last=*/true));
   return verifier.verdict();
 }
 
@@ -110,8 +132,7 @@ absl::StatusOr<Verdict> CheckFiles(base::FileSystem& fs, absl::Span<const std::s
 
 absl::StatusOr<Verdict> Verify(base::FileSystem& fs, const std::vector<std::string>& paths,
                                std::string_view wanted_hash) {
-  ETCDD_ASSIGN_OR_RETURN(const auto newest, fs.Open(paths.back(), base::OpenMode::kRead));
-  return CheckFiles(fs, {paths.data(), paths.size() - 1}, *newest, paths.back(), wanted_hash);
+  return CheckFiles(fs, HoldFiles(fs, paths), wanted_hash);
 }
 
 absl::StatusOr<Verdict> VerifyWithRotatedFiles(base::FileSystem& fs, const std::string& path,
@@ -119,21 +140,16 @@ absl::StatusOr<Verdict> VerifyWithRotatedFiles(base::FileSystem& fs, const std::
                                                std::string_view wanted_hash) {
   for (int attempt = 1; attempt <= kAttemptsMax; ++attempt) {
     ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> old_paths, base::OldLogPaths(fs, path));
-    const auto has_rotated = [&] {
-      return base::OldLogPaths(fs, path).value_or(old_paths) != old_paths;
-    };
-    // An open file keeps its lines when the member renames it.
-    const auto newest = fs.Open(path, base::OpenMode::kRead);
-    if (has_rotated()) continue;
-    if (absl::IsNotFound(newest.status()) && !old_paths.empty() && attempt < kAttemptsMax) {
-      pause();
-      continue;
+    std::vector<std::string> paths = old_paths;
+    paths.push_back(path);
+    std::vector<LogFile> files = HoldFiles(fs, paths);
+    ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> old_after, base::OldLogPaths(fs, path));
+    if (old_after != old_paths) continue;
+    const bool may_be_rotating = files.back().file == nullptr && !old_paths.empty();
+    if (!may_be_rotating || attempt == kAttemptsMax) {
+      return CheckFiles(fs, std::move(files), wanted_hash);
     }
-    ETCDD_RETURN_IF_ERROR(newest.status());
-    absl::StatusOr<Verdict> verdict = CheckFiles(fs, old_paths, **newest, path, wanted_hash);
-    // A rotation deletes the oldest file. A broken chain is never checked again, because its file
-    // may be the next to go.
-    if (!absl::IsNotFound(verdict.status()) || !has_rotated()) return verdict;
+    pause();
   }
   return absl::UnavailableError(absl::StrCat(
       "the member rotates ", path, " faster than it can be read; raise --audit-log-max-bytes"));

@@ -30,8 +30,8 @@ struct Verdict {
   bool has_wanted_hash = false;
 };
 
-// `paths`: at least one, oldest first. `wanted_hash`: the hash of a line that the chain should
-// contain. DataLoss names the first line that breaks the chain; other errors are I/O errors.
+// `paths`: oldest first. `wanted_hash`: the hash of a line that the chain should contain. DataLoss
+// names the first line that breaks the chain; other errors are I/O errors.
 absl::StatusOr<Verdict> Verify(base::FileSystem& fs, const std::vector<std::string>& paths,
                                std::string_view wanted_hash = {});
 

@@ -1,5 +1,6 @@
 // The audit log's files and queue on a disk that fills, fails, stalls and forgets.
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -25,7 +26,7 @@ using ::testing::IsEmpty;
 
 constexpr char kPath[] = "/log/audit.log";
 
-// A reader's view of a disk. `meanwhile` runs before each listing, and before each file is opened.
+// A reader's view of a disk. `meanwhile` runs after each listing, and after each file is opened.
 class InterruptedReader final : public base::FileSystem {
  public:
   InterruptedReader(base::FileSystem* fs, std::function<void()> meanwhile)
@@ -33,12 +34,15 @@ class InterruptedReader final : public base::FileSystem {
 
   absl::StatusOr<std::unique_ptr<base::File>> Open(const std::string& path,
                                                    base::OpenMode mode) override {
+    auto file = fs_->Open(path, mode);
     meanwhile_();
-    return fs_->Open(path, mode);
+    return file;
   }
   absl::StatusOr<std::vector<std::string>> List(const std::string& path) override {
+    auto names = fs_->List(path);
+    ++listings_;
     meanwhile_();
-    return fs_->List(path);
+    return names;
   }
   bool Exists(const std::string& path) override { return fs_->Exists(path); }
   absl::Status Rename(const std::string&, const std::string&) override { return ReadOnly(); }
@@ -48,11 +52,14 @@ class InterruptedReader final : public base::FileSystem {
   absl::Status SyncDir(const std::string&) override { return ReadOnly(); }
   absl::Status CheckWritable(const std::string&) override { return ReadOnly(); }
 
+  int listings() const { return listings_; }
+
  private:
   static absl::Status ReadOnly() { return absl::PermissionDeniedError("read-only"); }
 
   base::FileSystem* const fs_;
   const std::function<void()> meanwhile_;
+  int listings_ = 0;
 };
 
 class AuditFileTest : public ::testing::Test {
@@ -214,18 +221,44 @@ TEST_F(AuditFileTest, ACheckWaitsForTheNewestFileAndSaysIfItStaysAway) {
   EXPECT_TRUE(VerifyWithRotatedFiles(fs_, kPath, [&] { Replace(text); }).ok());
 }
 
-TEST_F(AuditFileTest, ARotationDuringACheckHidesNoChangedLine) {
-  options_.old_files_max = 1;
+TEST_F(AuditFileTest, AMissingFileHidesNoChangedLineBeforeIt) {
   Start();
-  Write(25);
-  const std::string oldest = Paths().front();
-  ASSERT_NE(oldest, kPath);
-  fs_.Corrupt(oldest, 1000, 1);
-  int steps = 0;
+  for (int i = 0; i < 3; ++i) Write(25);
+  Stop();
+  fs_.Corrupt(Paths().front(), 1000, 1);
+  ASSERT_TRUE(fs_.RemoveFile(kPath).ok());
+  EXPECT_TRUE(absl::IsDataLoss(VerifyWithRotatedFiles(fs_, kPath, [] {}).status()));
+  EXPECT_TRUE(absl::IsDataLoss(Verify(fs_, Paths()).status()));
+}
+
+TEST_F(AuditFileTest, ACheckReadsTheFilesThatARotationDeletesMeanwhile) {
+  options_.old_files_max = 3;
+  Start();
+  while (Paths().size() < 4) Write(20);
+  const std::string changed = Paths()[1];
+  fs_.Corrupt(changed, 1000, 1);
   InterruptedReader reader(&fs_, [&] {
-    if (++steps > 4) Write(25);  // the fourth step opens the changed file
+    // The second listing confirms the first.
+    while (reader.listings() == 2 && fs_.Exists(changed)) Write(25);
   });
-  EXPECT_TRUE(absl::IsDataLoss(VerifyWithRotatedFiles(reader, kPath, [] {}).status()));
+  EXPECT_THAT(VerifyWithRotatedFiles(reader, kPath, [] {}).status().ToString(), HasSubstr(changed));
+  EXPECT_FALSE(fs_.Exists(changed));
+}
+
+TEST_F(AuditFileTest, ACheckReadsLargeFilesAndMoreThanItHoldsOpen) {
+  options_.old_files_max = 1000;
+  Start();
+  while (Paths().size() < 150) Write(25);
+  Stop();
+  options_.file_bytes_max = 100 << 20;
+  Start();
+  for (int i = 0; i < 2000; ++i) Write(25);
+  Stop();
+  ASSERT_GT(base::ReadFile(fs_, kPath)->size(), 4 * kLineBytesMax);
+  const absl::StatusOr<Verdict> verdict = VerifyWithRotatedFiles(fs_, kPath, [] {});
+  ASSERT_TRUE(verdict.ok()) << verdict.status();
+  EXPECT_EQ(verdict->files, Paths().size());
+  EXPECT_EQ(verdict->lines, static_cast<uint64_t>(std::ranges::count(Text(), '\n')));
 }
 
 TEST_F(AuditFileTest, ACheckThatNeverCatchesUpEndsWithAdvice) {

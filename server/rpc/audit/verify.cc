@@ -1,5 +1,6 @@
 #include "server/rpc/audit/verify.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -30,9 +31,13 @@ class Verifier {
     };
     std::string piece;
     std::string_view rest;
-    // Each piece begins with a line, because a member that starts replaces an unfinished one.
+    // A member that starts replaces an unfinished last line. So no line is joined from two reads,
+    // and no read goes on beyond this size.
+    ETCDD_ASSIGN_OR_RETURN(const uint64_t size, file.Size());
     for (uint64_t offset = 0;; offset += piece.size() - rest.size()) {
-      ETCDD_RETURN_IF_ERROR(file.ReadAt(offset, kReadBytes, &piece));
+      // At least one byte, so that a pipe fails, and does not count as an empty file.
+      const size_t wanted = std::clamp<uint64_t>(size - offset, 1, kReadBytes);
+      ETCDD_RETURN_IF_ERROR(file.ReadAt(offset, wanted, &piece));
       if (offset == 0 && piece.starts_with("\x1f\x8b")) {
         return absl::InvalidArgumentError(path + " is compressed; check a copy made with zcat");
       }

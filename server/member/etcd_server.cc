@@ -348,6 +348,7 @@ void EtcdServer::MakeRequestPath() {
       std::make_unique<Writes>(Writes::Parts{.store = &store(),
                                              .auth = &auth(),
                                              .lessor = &own_.state->lessor(),
+                                             .alarms = &alarms(),
                                              .index_guard = &own_.memory->index_guard(),
                                              .memory = &own_.budget,
                                              .reads = own_.reads.get(),

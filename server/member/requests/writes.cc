@@ -55,10 +55,7 @@ struct Writes::HeldChange {
 ProposalId Writes::ProposePut(const apply::PutView& put, std::string_view body, Done done,
                               const auth::AuthInfo& who) {
   absl::Status room = parts_.index_guard->CheckPut(put.key, put.lease, *parts_.store);
-  if (!room.ok()) {
-    const auto may = [&](const apply::Access& access) { return access.Put(put); };
-    return Refuse(DenialOr(std::move(room), who, may), std::move(done));
-  }
+  if (!room.ok()) return Refuse(DenialOr(std::move(room), who, put), std::move(done));
   const int64_t cost = apply::PutCost(put.key.size(), put.value.size());
   const uint64_t attached = IndexGuard::AttachedBytes(put.key, put.lease);
   return Expect(
@@ -115,8 +112,7 @@ ProposalId Writes::CheckReply(const Change& change, Done done) {
 }
 
 ProposalId Writes::TryReply(const Change& change, etcdserverpb::TxnRequest reads, Done done) {
-  const auto may = [&](const apply::Access& access) { return access.Txn(change.txn); };
-  absl::Status allowed = DenialOr(absl::OkStatus(), change.who, may);
+  absl::Status allowed = DenialOr(absl::OkStatus(), change.who, change.txn);
   if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
   const auto held = std::make_shared<HeldChange>(change, std::move(done));
   held->reads = std::move(reads);
@@ -132,8 +128,7 @@ ProposalId Writes::TryReply(const Change& change, etcdserverpb::TxnRequest reads
         absl::StrCat("etcdserver: nothing is changed: the reply would take more than the ",
                      parts_.reads->reply_bytes_max(),
                      " bytes that this member has memory for; ask for fewer keys at a time"));
-    const auto still = [&](const apply::Access& access) { return access.Txn(*held->txn); };
-    held->done(DenialOr(std::move(too_long), held->who, still), {});
+    held->done(DenialOr(std::move(too_long), held->who, *held->txn), {});
   };
   parts_.reads->ReadOnlyTxn({.request = &held->reads, .serializable = true}, then);
   return held->id;
@@ -188,23 +183,24 @@ void Writes::ProposeWhenEvicted(std::unique_ptr<HeldChange> held, const Deletion
 ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done done) {
   const etcdserverpb::TxnRequest& request = change.txn;
   const auth::AuthInfo& who = change.who;
-  const auto may = [&](const apply::Access& access) { return access.Txn(request); };
   if (change.kind == apply::RequestKind::kDeleteRange) {
     absl::Status room = AdmitDeletion(deletion, &done);
-    if (!room.ok()) return Refuse(DenialOr(std::move(room), who, may), std::move(done));
+    if (!room.ok()) return Refuse(DenialOr(std::move(room), who, request), std::move(done));
     return parts_.member->Propose(change.kind, change.body, std::move(done), Proposer::kAnyone,
                                   who);
   }
   const membership::Version level = parts_.versions->level();
   absl::Status allowed = apply::CheckTxnForLog(level, request);
   // The other members would carry it out without a check of its ranges.
-  if (allowed.ok() && level <= membership::kEtcd36) allowed = DenialOr(absl::OkStatus(), who, may);
+  if (allowed.ok() && level <= membership::kEtcd36) {
+    allowed = DenialOr(absl::OkStatus(), who, request);
+  }
   if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
 
   absl::Status room = parts_.index_guard->CheckTxn(request, *parts_.store);
   if (room.ok()) room = CheckKeptValues(request, change.body.size());
   if (room.ok()) room = AdmitDeletion(deletion, &done);
-  if (!room.ok()) return Refuse(DenialOr(std::move(room), who, may), std::move(done));
+  if (!room.ok()) return Refuse(DenialOr(std::move(room), who, request), std::move(done));
   const uint64_t attached = IndexGuard::AttachedBytes(request);
   return Expect(parts_.member->ProposeWithinQuota(change.kind, change.body, apply::TxnCost(request),
                                                   std::move(done), who),
@@ -257,11 +253,27 @@ absl::Status Writes::CheckKeptValues(const etcdserverpb::TxnRequest& request,
       "; put fewer keys at a time"));
 }
 
-// A refusal for lack of room reveals that keys exist. A user without permission must not see it.
-absl::Status Writes::DenialOr(absl::Status otherwise, const auth::AuthInfo& who, MayDo may) const {
+absl::Status Writes::DenialOr(absl::Status otherwise, const auth::AuthInfo& who,
+                              const apply::PutView& put) const {
   if (!parts_.auth->enabled()) return otherwise;
-  absl::Status allowed = may(apply::Access(parts_.auth, parts_.lessor, who));
-  return allowed.ok() ? otherwise : allowed;
+  absl::Status allowed = apply::Access(parts_.auth, parts_.lessor, who).Put(put);
+  return allowed.ok() ? otherwise : AlarmOr(std::move(allowed), /*puts=*/true);
+}
+
+absl::Status Writes::DenialOr(absl::Status otherwise, const auth::AuthInfo& who,
+                              const etcdserverpb::TxnRequest& txn) const {
+  if (!parts_.auth->enabled()) return otherwise;
+  absl::Status allowed = apply::Access(parts_.auth, parts_.lessor, who).Txn(txn);
+  return allowed.ok() ? otherwise : AlarmOr(std::move(allowed), apply::TxnCost(txn) > 0);
+}
+
+// Apply checks the alarms before the permissions, as etcd does.
+absl::Status Writes::AlarmOr(absl::Status denial, bool puts) const {
+  if (parts_.alarms->Active(apply::kAlarmCorrupt)) return base::ApiError(base::ErrorId::kCorrupt);
+  if (puts && parts_.alarms->Active(apply::kAlarmNoSpace)) {
+    return base::ApiError(base::ErrorId::kNoSpace);
+  }
+  return denial;
 }
 
 }  // namespace etcdd::server

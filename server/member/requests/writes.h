@@ -12,8 +12,8 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/functional/function_ref.h"
 #include "server/apply/access.h"
+#include "server/apply/alarm_store.h"
 #include "server/apply/prefix_quotas.h"
 #include "server/base/lifetime.h"
 #include "server/member/admission/index_guard.h"
@@ -32,6 +32,7 @@ class Writes {
     const mvcc::Store* store = nullptr;
     auth::AuthStore* auth = nullptr;
     const lease::Lessor* lessor = nullptr;
+    const apply::AlarmStore* alarms = nullptr;
     IndexGuard* index_guard = nullptr;
     const MemoryBudget* memory = nullptr;
     Reads* reads = nullptr;
@@ -105,8 +106,13 @@ class Writes {
   // Returns `id`.
   ProposalId Expect(ProposalId id, uint64_t attached_bytes);
   bool knows_memory() const { return parts_.memory->limit_bytes != 0 && parts_.process_bytes; }
-  using MayDo = absl::FunctionRef<absl::Status(const apply::Access&)>;
-  absl::Status DenialOr(absl::Status otherwise, const auth::AuthInfo& who, MayDo may) const;
+  // If `who` may not make the change, the error that apply would give. A refusal for lack of room
+  // reveals that keys exist, so such a user must not see `otherwise`.
+  absl::Status DenialOr(absl::Status otherwise, const auth::AuthInfo& who,
+                        const apply::PutView& put) const;
+  absl::Status DenialOr(absl::Status otherwise, const auth::AuthInfo& who,
+                        const etcdserverpb::TxnRequest& txn) const;
+  absl::Status AlarmOr(absl::Status denial, bool puts) const;
 
   const Parts parts_;
   const Options options_;

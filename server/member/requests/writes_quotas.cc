@@ -24,15 +24,15 @@ constexpr int64_t kComparedKeysForQuotaMax = 256;
 ProposalId Writes::Put(const apply::PutView& put, std::string_view body, Done done,
                        const auth::AuthInfo& who) {
   if (JudgeByQuotas(put, nullptr).ok()) return ProposePut(put, body, std::move(done), who);
-  parts_.member->LinearizableRead([this, body = std::string(body), who,
-                                   done = std::move(done)](absl::Status status) mutable {
-    if (!status.ok()) return done(std::move(status), {});
-    const apply::PutView held = apply::ParsePut(body).value_or(apply::PutView());
-    status = DenialOr(absl::OkStatus(), who, [&](const auto& access) { return access.Put(held); });
-    if (status.ok()) status = JudgeByQuotas(held, &who);
-    if (!status.ok()) return done(std::move(status), {});
-    ProposePut(held, body, std::move(done), who);
-  });
+  parts_.member->LinearizableRead(
+      [this, body = std::string(body), who, done = std::move(done)](absl::Status status) mutable {
+        if (!status.ok()) return done(std::move(status), {});
+        const apply::PutView held = apply::ParsePut(body).value_or(apply::PutView());
+        status = DenialOr(absl::OkStatus(), who, held);
+        if (status.ok()) status = JudgeByQuotas(held, &who);
+        if (!status.ok()) return done(std::move(status), {});
+        ProposePut(held, body, std::move(done), who);
+      });
   return 0;
 }
 
@@ -44,7 +44,7 @@ ProposalId Writes::Txn(const etcdserverpb::TxnRequest& request, std::string_view
   parts_.member->LinearizableRead([this, held = request, body = std::string(body), who,
                                    done = std::move(done)](absl::Status status) mutable {
     if (!status.ok()) return done(std::move(status), {});
-    status = DenialOr(absl::OkStatus(), who, [&](const auto& access) { return access.Txn(held); });
+    status = DenialOr(absl::OkStatus(), who, held);
     if (status.ok()) status = JudgeByQuotas(held, &who);
     if (!status.ok()) return done(std::move(status), {});
     CheckReply({held, apply::RequestKind::kTxn, body, who}, std::move(done));

@@ -7,6 +7,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "server/apply/auth_requests.h"
+#include "server/base/api_error.h"
 #include "tests/server/member/member_fixture.h"
 
 namespace etcdd::server {
@@ -247,6 +249,25 @@ class ReplyCostsTest : public WriteCostsTest, public ::testing::WithParamInterfa
     member_.Run();
     return outcome;
   }
+  void EnableAuth() {
+    const auto send = [this](apply::AuthRequestKind kind, const google::protobuf::Message& body) {
+      MemberCore& core = *member_.server;
+      core.Propose(apply::ToRequestKind(kind), body.SerializeAsString(),
+                   [](const absl::Status& status, const base::Reply&) {
+                     EXPECT_TRUE(status.ok()) << status;
+                   });
+      member_.Run();
+    };
+    etcdserverpb::AuthUserAddRequest user;
+    user.set_name("root");
+    user.mutable_options()->set_no_password(true);
+    send(apply::AuthRequestKind::kUserAdd, user);
+    etcdserverpb::AuthUserGrantRoleRequest grant;
+    grant.set_user("root");
+    grant.set_role("root");
+    send(apply::AuthRequestKind::kUserGrantRole, grant);
+    send(apply::AuthRequestKind::kEnable, etcdserverpb::AuthEnableRequest());
+  }
   void ExpectNothingChanged(const Txn& txn) {
     const int64_t before = member_.server->store().revision();
     const Outcome outcome = member_.Txn(txn);
@@ -295,6 +316,25 @@ TEST_P(ReplyCostsTest, ALongReplyIsRefusedBesideShortValues) {
   AddList(kLarge, kEnd, &past)->set_revision(member_.server->store().revision());
   ASSERT_TRUE(member_.Txn(Deletes(kLarge, kEnd)).ok());
   ExpectNothingChanged(past);
+}
+
+// The short put is refused at apply, the others before they are proposed.
+TEST_P(ReplyCostsTest, AnAlarmIsReportedBeforeAMissingPermission) {
+  using base::ErrorId;
+  Txn past = Puts(kEnd, 1, 0);
+  AddList(0, 1, &past)->set_revision(member_.server->store().revision());
+  EnableAuth();
+  const auto expect = [&](ErrorId for_puts, ErrorId for_deletes) {
+    EXPECT_EQ(member_.Txn(Puts(kEnd, 1, 0)).status, base::ApiError(for_puts));
+    EXPECT_EQ(member_.Txn(past).status, base::ApiError(for_puts));
+    EXPECT_EQ(member_.Txn(DeletesWithPairs(kLarge, kEnd)).status, base::ApiError(for_deletes));
+    EXPECT_EQ(DeleteRangeWithPairs(kLarge, kEnd).status, base::ApiError(for_deletes));
+  };
+  expect(ErrorId::kUserEmpty, ErrorId::kUserEmpty);
+  ASSERT_TRUE(member_.Alarm(etcdserverpb::AlarmRequest::ACTIVATE, etcdserverpb::NOSPACE).ok());
+  expect(ErrorId::kNoSpace, ErrorId::kUserEmpty);
+  ASSERT_TRUE(member_.Alarm(etcdserverpb::AlarmRequest::ACTIVATE, etcdserverpb::CORRUPT).ok());
+  expect(ErrorId::kCorrupt, ErrorId::kCorrupt);
 }
 
 // The index cannot count a long range while another deletion has changed it.

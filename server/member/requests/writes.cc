@@ -191,8 +191,10 @@ ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done 
   }
   const membership::Version level = parts_.versions->level();
   absl::Status allowed = apply::CheckTxnForLog(level, request);
-  // The other members would carry it out without a check of its ranges.
-  if (allowed.ok() && level <= membership::kEtcd36) {
+  if (!allowed.ok()) {
+    allowed = DenialOr(AlarmOr(std::move(allowed), apply::TxnCost(request) > 0), who, request);
+  } else if (level <= membership::kEtcd36) {
+    // The other members would carry it out without a check of its ranges.
     allowed = DenialOr(absl::OkStatus(), who, request);
   }
   if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
@@ -267,13 +269,13 @@ absl::Status Writes::DenialOr(absl::Status otherwise, const auth::AuthInfo& who,
   return allowed.ok() ? otherwise : AlarmOr(std::move(allowed), apply::TxnCost(txn) > 0);
 }
 
-// Apply checks the alarms before the permissions, as etcd does.
-absl::Status Writes::AlarmOr(absl::Status denial, bool puts) const {
+// Apply checks the alarms before the permissions and the keys, as etcd does.
+absl::Status Writes::AlarmOr(absl::Status refusal, bool puts) const {
   if (parts_.alarms->Active(apply::kAlarmCorrupt)) return base::ApiError(base::ErrorId::kCorrupt);
   if (puts && parts_.alarms->Active(apply::kAlarmNoSpace)) {
     return base::ApiError(base::ErrorId::kNoSpace);
   }
-  return denial;
+  return refusal;
 }
 
 }  // namespace etcdd::server

@@ -112,7 +112,7 @@ class Writes {
                         const apply::PutView& put) const;
   absl::Status DenialOr(absl::Status otherwise, const auth::AuthInfo& who,
                         const etcdserverpb::TxnRequest& txn) const;
-  absl::Status AlarmOr(absl::Status denial, bool puts) const;
+  absl::Status AlarmOr(absl::Status refusal, bool puts) const;
 
   const Parts parts_;
   const Options options_;

@@ -46,6 +46,12 @@ class WriteCostsTest : public ::testing::Test {
     range->set_range_end(Key(end));
     return txn;
   }
+  static Txn KeepsDeletedValue() {
+    Txn txn = Deletes(0, 1);
+    txn.mutable_success(0)->mutable_request_delete_range()->set_range_end(std::string(1, '\0'));
+    txn.MergeFrom(KeepValues(1));
+    return txn;
+  }
   static bool Refused(const Outcome& outcome, const char* text) {
     return absl::IsResourceExhausted(outcome.status) &&
            absl::StrContains(outcome.status.message(), text);
@@ -327,6 +333,7 @@ TEST_P(ReplyCostsTest, AnAlarmIsReportedBeforeAMissingPermission) {
   const auto expect = [&](ErrorId for_puts, ErrorId for_deletes) {
     EXPECT_EQ(member_.Txn(Puts(kEnd, 1, 0)).status, base::ApiError(for_puts));
     EXPECT_EQ(member_.Txn(past).status, base::ApiError(for_puts));
+    EXPECT_EQ(member_.Txn(KeepsDeletedValue()).status, base::ApiError(for_puts));
     EXPECT_EQ(member_.Txn(DeletesWithPairs(kLarge, kEnd)).status, base::ApiError(for_deletes));
     EXPECT_EQ(DeleteRangeWithPairs(kLarge, kEnd).status, base::ApiError(for_deletes));
   };
@@ -335,6 +342,14 @@ TEST_P(ReplyCostsTest, AnAlarmIsReportedBeforeAMissingPermission) {
   expect(ErrorId::kNoSpace, ErrorId::kUserEmpty);
   ASSERT_TRUE(member_.Alarm(etcdserverpb::AlarmRequest::ACTIVATE, etcdserverpb::CORRUPT).ok());
   expect(ErrorId::kCorrupt, ErrorId::kCorrupt);
+}
+
+TEST_F(WriteCostsTest, AnAlarmIsReportedBeforeAMissingKey) {
+  ASSERT_TRUE(member_.Start().ok());
+  ASSERT_TRUE(member_.Put(Key(0), "v").ok());
+  EXPECT_EQ(member_.Txn(KeepsDeletedValue()).status, base::ApiError(base::ErrorId::kKeyNotFound));
+  ASSERT_TRUE(member_.Alarm(etcdserverpb::AlarmRequest::ACTIVATE, etcdserverpb::NOSPACE).ok());
+  EXPECT_EQ(member_.Txn(KeepsDeletedValue()).status, base::ApiError(base::ErrorId::kNoSpace));
 }
 
 // The index cannot count a long range while another deletion has changed it.

@@ -21,14 +21,14 @@ etcdd_library(
     undo/kubernetes/object_graph.cc undo/kubernetes/selection.cc
     archive/deletion_hazards.cc undo/branch.cc undo/store_reader.cc undo/lost/deletions.cc
     undo/lost/lost_plan.cc undo/lost/lost_writes.cc undo/lost/old_history.cc
-    undo/lost/stopped_member.cc undo/recent_deletions.cc
+    undo/lost/left_timeline.cc undo/lost/stopped_member.cc undo/recent_deletions.cc
   HEADERS archive/commands.h archive/open_archive.h archive/work.h undo/cluster.h undo/plan.h
     undo/put_back.h undo/report.h undo/then.h undo/undo.h
     undo/kubernetes/deletion.h undo/kubernetes/object.h undo/kubernetes/object_graph.h
     undo/kubernetes/selection.h
     archive/deletion_hazards.h undo/branch.h undo/store_reader.h undo/lost/deletions.h
     undo/lost/lost_plan.h undo/lost/lost_writes.h undo/lost/old_history.h
-    undo/lost/stopped_member.h undo/recent_deletions.h
+    undo/lost/left_timeline.h undo/lost/stopped_member.h undo/recent_deletions.h
   DEPENDS etcdd_client etcdd_replay etcdd_utl
   PRIVATE_DEPENDS etcdd_rocks_backend)
 

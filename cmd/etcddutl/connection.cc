@@ -201,9 +201,10 @@ absl::Status Connection::TakeSettings() const {
   const bool is_of_member = variables.empty();
   std::string& endpoints = variables[VariableOf("endpoints")];
   if (is_of_member) {
-    ETCDD_ASSIGN_OR_RETURN(const server::Config config, ReadSettings(*command_));
+    ETCDD_ASSIGN_OR_RETURN(const server::Config config,
+                           ReadSettings(*command_, SettingsUse::kConnection));
     if (IsGiven("endpoints") || IsGiven("discovery-srv")) return absl::OkStatus();
-    if (NamesClientUrls(*command_))
+    if (NamesClientUrls(*command_, config))
       endpoints = absl::StrJoin(server::UrlTexts(config.advertise_client_urls), ",");
     variables[VariableOf("cacert")] = config.client_tls.trusted_ca_file;
   }

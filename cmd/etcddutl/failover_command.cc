@@ -19,6 +19,7 @@
 #include "server/daemon/host.h"
 #include "server/daemon/memory.h"
 #include "server/datadir/own_dir.h"
+#include "server/health/advice.h"
 #include "server/lifecycle/failover/command.h"
 #include "server/process/signals.h"
 #include "server/start/damage.h"
@@ -79,8 +80,8 @@ absl::Status FailOver(const CLI::App& command, const FailoverFlags& flags) {
   return absl::FailedPreconditionError(absl::StrCat(
       status.message(),
       ". This member's files are damaged. Start it, so that it repairs what it can. Then stop it, "
-      "and run this command again. If the error stays, fail over to another member, or restore a "
-      "backup"));
+      "and run this command again. If the error stays, see ",
+      server::kPageOnDamage));
 }
 
 }  // namespace

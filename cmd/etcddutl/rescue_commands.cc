@@ -151,7 +151,9 @@ std::vector<std::string> WarningsOf(const backup::SalvageReport& report) {
   std::vector<std::string> warnings = {
       "Data may be lost. Prefer another member, and then the archive (`etcddutl backup list`)",
       "Keys and leases that the lost part has changed may be missing, outdated, or back after "
-      "their deletion. The revision may be lower than clients have seen"};
+      "their deletion. The revision may be lower than clients have seen",
+      absl::StrCat("If you start a member on this directory instead of restoring it, ",
+                   server::kRestartClients)};
   if (!report.doubtful_keys.empty()) {
     warnings.push_back(absl::StrCat(report.doubtful_keys.size(), " keys that may be wrong are in ",
                                     report.doubtful_keys_file, ". The list may be incomplete"));

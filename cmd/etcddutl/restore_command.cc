@@ -42,6 +42,7 @@ struct SnapshotPlan {
   int64_t revision = 0;
   uint32_t hash = 0;
   int64_t raise_to = 0;  // 0: the revision is kept
+  membership::RevisionReuse reuse = membership::RevisionReuse::kNone;
   std::vector<std::string> warnings = {};
 };
 
@@ -54,8 +55,10 @@ absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags) {
   ETCDD_ASSIGN_OR_RETURN(const int64_t revision, mvcc::LastRevision(view));
   ETCDD_ASSIGN_OR_RETURN(const mvcc::HashKvResult hashed, mvcc::HashKvOf(view, 0));
   SnapshotPlan plan{revision, hashed.hash};
-  ETCDD_ASSIGN_OR_RETURN(plan.raise_to,
+  ETCDD_ASSIGN_OR_RETURN(const RestoreRevision next,
                          RevisionOfRestore(flags, {.restored = revision}, &plan.warnings));
+  plan.raise_to = next.raise_to;
+  plan.reuse = next.reuse;
   if (!flags.own_archive.url.empty()) {
     plan.warnings.emplace_back(
         "the archive will not know that this cluster replaces the old one. Give all members a new "
@@ -76,6 +79,7 @@ absl::Status RestoreSnapshotFile(const BackupFlags& flags, bool is_json) {
   const RestoreFlags& member = flags.member;
   ChosenMembers members;
   ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options, OptionsOf(member, &members));
+  options.reuse = plan.reuse;
   if (plan.raise_to != 0) {
     options.bump_revisions = static_cast<uint64_t>(plan.raise_to - plan.revision);
   }

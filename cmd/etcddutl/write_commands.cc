@@ -1,6 +1,9 @@
 // Commands that make something: restore, export, import.
 
+#include <algorithm>
+#include <cstdint>
 #include <cstdio>
+#include <filesystem>
 #include <optional>
 #include <utility>
 
@@ -10,6 +13,8 @@
 #include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
+#include "mvcc/bolt/file_view.h"
+#include "mvcc/store/record_facts.h"
 #include "server/backup/backup_file.h"
 #include "server/backup/interop/import_etcd.h"
 #include "server/backup/progress.h"
@@ -17,6 +22,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/datadir/own_dir.h"
+#include "server/datadir/reuse_note.h"
 #include "server/health/advice.h"
 
 namespace etcdd::utl {
@@ -26,6 +32,22 @@ backup::Offline Telling(const char* message) {
   backup::Offline offline = ThisMachine();
   offline.progress = backup::LogProgress(*offline.clock, message, {});
   return offline;
+}
+
+// 0 if it cannot be read; the restore then says why.
+int64_t RevisionOfSnapshot(const std::string& path) {
+  std::error_code error;
+  if (!std::filesystem::is_regular_file(path, error)) return 0;  // a pipe opens only once
+  auto reader = bolt::FileReader::Open(*ThisMachine().fs, path);
+  return reader.ok() ? mvcc::LastRevision(bolt::FileView(*std::move(reader))).value_or(0) : 0;
+}
+
+// As with etcdutl, the operator chooses the bump.
+membership::RevisionReuse ReuseAfterSnapshotRestore(const RestoreFlags& flags) {
+  const int64_t restored = std::max<int64_t>(RevisionOfSnapshot(flags.path), 0);
+  const uint64_t bump = std::min(flags.bump_revision, static_cast<uint64_t>(INT64_MAX - restored));
+  return replay::ReuseAfterRestore({.restored = restored, .disk = OldRevisions(flags)},
+                                   restored + static_cast<int64_t>(bump), /*is_given=*/false);
 }
 
 }  // namespace
@@ -40,7 +62,7 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
     return absl::InvalidArgumentError("--mark-compacted needs --bump-revision");
   }
   ChosenMembers members;
-  ETCDD_ASSIGN_OR_RETURN(const backup::RestoreOptions options,
+  ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options,
                          OptionsOf(flags, flags.is_for_service ? &members : nullptr));
   const std::string data_dir = flags.DataDirOrDefault();
   const server::DataDir target(data_dir, flags.wal_dir);
@@ -50,10 +72,12 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
       flags.path,
       flags.mark_compacted ? "Bump the revision, and drop the history before it" : RaiseStep(0),
       flags));
-  // As with etcdutl, the operator chooses the bump.
-  if (flags.bump_revision <= static_cast<uint64_t>(OldRevisions(flags).served())) {
+  options.reuse = ReuseAfterSnapshotRestore(flags);
+  if (options.reuse != membership::RevisionReuse::kNone) {
     ETCDD_LOG(kWarn, "the restored cluster may use revisions that clients have seen",
-              {{"remedy", server::kRestartClients}, {"see", server::kPageOnRestoring}});
+              {{"remedy", server::kRestartClients},
+               {"see", server::kPageOnRestoring},
+               {"detail", server::ReuseText(options.reuse)}});
   }
   ETCDD_ASSIGN_OR_RETURN(const std::string aside,
                          RestoreFileInto(flags, options, Telling("restoring snapshot").progress));

@@ -120,7 +120,7 @@ absl::Status CompareInventory(const Inventory& found, const Inventory& stored) {
   return absl::DataLossError(
       absl::StrCat("the backend is damaged: ", counts,
                    found.records == stored.records ? ", but some are of other revisions" : "",
-                   "; remove this member's data and add it again, or restore a backup"));
+                   "; see docs/damage.md"));
 }
 
 std::unique_ptr<const View> CheckedView(std::unique_ptr<const View> view, LogOfReader log) {

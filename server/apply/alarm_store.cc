@@ -53,8 +53,7 @@ absl::Status AlarmStore::Restore(const mvcc::View& view) {
         Alarm alarm;
         if (!ParseRecordKey(key, &alarm)) {
           broken = absl::DataLossError(
-              "the alarm bucket holds a record that is no alarm; restore this member from a "
-              "backup or from its cluster");
+              "the alarm bucket holds a record that is no alarm; see docs/damage.md");
           return false;
         }
         alarms_[alarm] = value == kFromMember ? AlarmSender::kMember : AlarmSender::kClient;

@@ -25,8 +25,7 @@ constexpr std::string_view kOff("\0", 1);
 
 absl::Status Broken(absl::string_view bucket) {
   return absl::DataLossError(absl::StrCat(
-      "the ", bucket, " bucket holds a record that cannot be read; restore this member from a "
-      "backup or from its cluster"));
+      "the ", bucket, " bucket holds a record that cannot be read; see docs/damage.md"));
 }
 
 template <typename Entry>

@@ -16,6 +16,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/consensus/raft_loop.h"
+#include "server/datadir/reuse_note.h"
 #include "server/membership/cluster.h"
 #include "server/start/applied_revision.h"
 #include "server/start/bootstrap.h"
@@ -102,8 +103,7 @@ absl::Status RewriteBackend(const RestoreOptions& options, const std::vector<Mem
 
 absl::StatusOr<std::unique_ptr<bolt::FileView>> OpenSource(base::FileSystem& fs,
                                                            const RestoreOptions& options) {
-  ETCDD_ASSIGN_OR_RETURN(auto reader,
-                         OpenBackup(fs, options.backup_path, options.skip_hash_check));
+  ETCDD_ASSIGN_OR_RETURN(auto reader, OpenBackup(fs, options.backup_path, options.skip_hash_check));
   if (!reader->HasBucket("key") || !reader->HasBucket("meta")) {
     return absl::FailedPreconditionError(
         absl::StrCat(options.backup_path, " is no backup of etcd: it has no keys or no meta data"));
@@ -157,6 +157,7 @@ absl::Status RestoreWith(
                            mvcc::ReadFeatureLevel(*backend.NewView()));
     bootstrap = NewCluster(options, level, draft.dir().WalDir(), *offline.clock);
     ETCDD_ASSIGN_OR_RETURN(members, ChooseMembers(options, *backend.NewView(), &bootstrap));
+    ETCDD_RETURN_IF_ERROR(server::NoteRevisionReuse(*offline.fs, draft.dir(), options.reuse));
     return RewriteBackend(options, members, backend);
   };
   absl::Status status = make_backend(draft.BackendDir(), make_member);

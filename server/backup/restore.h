@@ -16,6 +16,7 @@
 #include "server/config/data_dir.h"
 #include "server/membership/cluster.h"
 #include "server/membership/member.h"
+#include "server/membership/revision_reuse.h"
 
 namespace etcdd::backup {
 
@@ -44,6 +45,8 @@ struct RestoreOptions {
   // Raises the store's revision by this, so that no client sees a revision twice that it has seen
   // in the time behind the backup; and gives up the history up to there. 0: off.
   uint64_t bump_revisions = 0;
+  // Whether clients may see revisions twice even so. The member will say that.
+  membership::RevisionReuse reuse = membership::RevisionReuse::kNone;
 };
 
 // Makes `target`, which must be absent or empty. A crash or an error leaves no usable member

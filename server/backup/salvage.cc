@@ -26,6 +26,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/datadir/bootstrap_id_file.h"
+#include "server/datadir/reuse_note.h"
 #include "server/membership/cluster.h"
 #include "server/start/applied_revision.h"
 #include "server/start/bootstrap.h"
@@ -316,6 +317,8 @@ class Salvager {
       const std::string path = base::JoinPath(dir.MemberDir(), name);
       return text.empty() ? base::RemoveDurably(fs_, path) : base::WriteDurably(fs_, path, text);
     };
+    ETCDD_RETURN_IF_ERROR(server::NoteRevisionReuse(
+        fs_, dir, membership::FindRevisionReuse({.may_lack_writes = report_.is_lossy})));
     ETCDD_RETURN_IF_ERROR(write(kDoubtfulKeysName, keys));
     return write(kRootPasswordName, root_password_.empty() ? "" : root_password_ + "\n");
   }

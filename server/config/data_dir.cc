@@ -166,8 +166,8 @@ absl::Status CheckUsable(const DataDirFindings& findings, const DataDir& dir) {
       return absl::FailedPreconditionError(absl::StrCat(
           "data directory ", dir.root(), " (WAL in ", dir.WalDir(), ") holds a member's files, but "
           "neither ", dir.VersionFile(), " nor etcd's ", dir.EtcdDbFile(),
-          ". Part of it is missing: restore the whole directory from a backup, or give an empty "
-          "--data-dir and --wal-dir"));
+          ". Part of it is missing: check that its disks are mounted. If that part is lost, see "
+          R"(docs/membership.md, "Replace a member", or restore the cluster (docs/backup.md))"));
     case DataDirKind::kProxy:
       return absl::FailedPreconditionError(absl::StrCat(
           "data directory ", dir.root(), " belongs to an etcd v2 proxy, which no longer exists. ",

@@ -49,6 +49,10 @@ inline constexpr char kBootstrapIdName[] = "etcdd.bootstrap";
 inline constexpr char kNoForceMarkName[] = "etcdd.no-force";
 // The last failover of this member, and how far it has come.
 inline constexpr char kFailoverRecordName[] = "etcdd.failover";
+// The cluster may use revisions that clients have seen (reuse_note.h).
+inline constexpr char kReuseNoteName[] = "etcdd.revisions";
+// The member's cluster was created empty and has met the cluster that it came from (yield_mark.h).
+inline constexpr char kYieldMarkName[] = "etcdd.yielded";
 // Which timeline of the archive the files belong to.
 inline constexpr char kTimelineFileName[] = "etcdd.timeline";
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/base/check.h"
+#include "server/base/crc32c.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -121,15 +122,35 @@ void LogStorage::SetConfState(const raft::ConfState& conf_state) {
   snapshot_ = std::make_shared<const raft::Snapshot>(std::move(snapshot));
 }
 
-void LogStorage::AddTerm(uint64_t index, uint64_t term) {
+// Only requests get a checksum: each founder writes the first changes of membership by itself.
+void LogStorage::AddTerm(uint64_t index, uint64_t term, raft::EntryType type,
+                         std::string_view data) {
   if (terms_.back().term != term) terms_.push_back({index, term});
+  EntrySample& request = terms_.back().first_request;
+  if (request.index != 0 || type != raft::EntryType::kNormal || data.empty()) return;
+  request = {index, term, base::Crc32c(0, data)};
+}
+
+std::vector<EntrySample> LogStorage::SampleTerms(uint64_t last, size_t terms_max) const {
+  std::vector<EntrySample> samples;
+  for (auto run = terms_.rbegin(); run != terms_.rend() && terms_max > 0; ++run) {
+    if (run->first > last || run->term == 0) continue;
+    const EntrySample& request = run->first_request;
+    if (last != request.index && last != run->first) samples.push_back({last, run->term});
+    if (request.index != 0 && request.index <= last) samples.push_back(request);
+    if (run->first != request.index) samples.push_back({run->first, run->term});
+    last = run->first - 1;
+    --terms_max;
+  }
+  std::ranges::reverse(samples);
+  return samples;
 }
 
 void LogStorage::AddSaved(const wal::EntryView& entry, const wal::Place& place) {
   ETCDD_CHECK(first_ <= entry.index && entry.index <= last_ + 1);
   if (entry.index <= last_) CutBehind(entry.index - 1);
   last_ = entry.index;
-  AddTerm(entry.index, entry.term);
+  AddTerm(entry.index, entry.term, static_cast<raft::EntryType>(entry.type), entry.data);
   saved_.Add(place, /*segment=*/nullptr, entry.index, entry.index, entry.data.size());
 }
 
@@ -142,6 +163,7 @@ void LogStorage::CutBehind(uint64_t index) {
   }
   last_ = index;
   while (terms_.back().first > index) terms_.pop_back();
+  if (terms_.back().first_request.index > index) terms_.back().first_request = {};
   saved_.CutBehind(index);
   ++cuts_;
   unreadable_before_ = std::min(unreadable_before_, index + 1);
@@ -156,7 +178,7 @@ void LogStorage::Append(absl::Span<const raft::Entry> entries, const wal::Place&
   uint64_t bytes = 0;
   for (const raft::Entry& entry : entries) {
     ETCDD_CHECK(entry.index == last_ + 1);
-    AddTerm(entry.index, entry.term);
+    AddTerm(entry.index, entry.term, entry.type, entry.data.view());
     bytes += entry.data.size();
     tail_.push_back(entry);
     ++last_;

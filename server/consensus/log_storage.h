@@ -20,6 +20,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -35,6 +36,15 @@
 #include "wal/types.h"
 
 namespace etcdd::consensus {
+
+// Identifies an entry in a comparison with another member's log.
+struct EntrySample {
+  uint64_t index = 0;
+  uint64_t term = 0;
+  uint32_t checksum = 0;  // of its request; 0: not known
+
+  bool operator==(const EntrySample&) const = default;
+};
 
 class LogStorage final : public raft::Storage {
  public:
@@ -114,17 +124,22 @@ class LogStorage final : public raft::Storage {
   }
   // From which entry on the files take at most so much; UINT64_MAX: from none.
   uint64_t FirstWithin(uint64_t bytes) const { return saved_.FirstWithin(bytes); }
+  // Returns the first entry, the first request and the last entry of each of the newest `terms_max`
+  // terms up to the entry `last`, the oldest first. Two logs that have branched differ in one of
+  // them, because a branch begins with an election. Requires: Term(last) is known.
+  std::vector<EntrySample> SampleTerms(uint64_t last, size_t terms_max) const;
 
  private:
   // Entries from `first` on are of `term`, up to the next run.
   struct TermRun {
     uint64_t first = 0;
     uint64_t term = 0;
+    EntrySample first_request = {};  // index 0: it has none yet
   };
 
   using Read = absl::StatusOr<std::vector<raft::Entry>>;
 
-  void AddTerm(uint64_t index, uint64_t term);
+  void AddTerm(uint64_t index, uint64_t term, raft::EntryType type, std::string_view data);
   absl::Status EntriesFromFiles(uint64_t low, uint64_t high, uint64_t bytes_max,
                                 std::vector<raft::Entry>* entries) const;
   void StartReading(SavedEntries::Reading reading) const;

@@ -189,6 +189,7 @@ class RaftLoop final : public LogRetention {
   // What the WAL's files hold from the entry at `first` on.
   uint64_t FileBytesFrom(uint64_t first) const { return storage_->FileBytesFrom(first); }
   uint64_t first_segment_seq() const { return storage_->first_segment_seq(); }
+  const LogStorage& storage() const { return *storage_; }
   const wal::Preallocation& wal_preallocation() const { return writer_.preallocation(); }
   // From now on. What is on its way to other members keeps the limit of the start.
   void SetLogLimits(const LogLimits& limits);

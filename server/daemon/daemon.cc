@@ -52,6 +52,7 @@
 #include "server/daemon/tracing.h"
 #include "server/daemon/upkeep.h"
 #include "server/datadir/own_dir.h"
+#include "server/datadir/reuse_note.h"
 #include "server/datadir/set_aside.h"
 #include "server/discovery/discovery.h"
 #include "server/health/remedies.h"
@@ -94,8 +95,8 @@ void StopIfLost(const absl::Status& lost, int* stop_signal) {
       {{"error",
         absl::StrCat(lost.message(),
                      " while the member ran. It wrote nothing into another directory. Put its "
-                     "files back, or restore a backup, and start it again; if the cluster has "
-                     "other members, you can also remove this one and add it again")}});
+                     "files back, and start it again; if they are lost, see "
+                     "docs/reference/data-directory.md")}});
 }
 
 // One run of the member, with real threads and sockets.
@@ -172,6 +173,7 @@ class Daemon {
     ShareHeapWith(*background_);  // it loads images; this thread becomes the loop's
     ETCDD_RETURN_IF_ERROR(run_.emplace(&config_, PartsOfRun()).Open());
     server_ = run_->server();
+    reuse_note_ = AnnounceRevisionReuse(*fs_, dir_, clock_.Wall());
     OpenServices();
     ETCDD_RETURN_IF_ERROR(
         audit_log_.Open(config_.audit_log, fs_.get(), server_, dispatcher_.get()));
@@ -289,7 +291,7 @@ class Daemon {
                                    backup_.CheckAgain();
                                    dials_.CheckAgain();
                                  },
-                                 [this](ConditionList* all) { AddSteps(SetupOf(config_), all); }});
+                                 SetupToTell(config_)});
     AddFeatureGauges(config_.features, &metrics_);
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(server_, &metrics_);
@@ -312,6 +314,7 @@ class Daemon {
     vitals->set_settings_time_ms(absl::ToUnixMillis(settings_watch_.read_at()));
     AddSettings(config_, files, *server_, vitals);
     AddNotes(config_, files, *server_, history_->replaced_at, vitals);
+    if (const auto note = reuse_note_.TextAt(clock_.Wall())) vitals->add_notes(*note);
     if (const auto note = auto_compactor_->Note()) vitals->add_notes(*note);
     if (const auto backup = backup_.status()) ReportBackup(*backup, config_.backup, vitals);
     // Until then its list of members may be an old one.
@@ -481,6 +484,7 @@ class Daemon {
   DiskSpace data_space_{&loop_, dir_.SnapDir()};
   DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};
   size_t connections_max_ = 0;
+  ReuseNote reuse_note_;
   std::optional<MemberRun> run_;
   EtcdServer* server_ = nullptr;  // the run's, until Close
   std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;

@@ -25,6 +25,8 @@ namespace {
 constexpr absl::Duration kWaitingTurnMax = absl::Milliseconds(50);
 // How long one turn of the loop waits while an answer is awaited.
 constexpr absl::Duration kTurnMax = absl::Milliseconds(100);
+// A peer that is refused dials again within this time, so an older call shows nothing more.
+constexpr absl::Duration kEarlyCallCountsFor = absl::Seconds(1);
 
 }  // namespace
 
@@ -44,6 +46,11 @@ DaemonHost::DaemonHost(const Parts& parts)
         if (raft_pages_.has_value()) return (*raft_pages_->handler())(std::move(exchange));
         const std::string_view cluster = exchange->request().header(membership::kClusterIdHeader);
         if (!cluster.empty()) calling_cluster_ = membership::MemberIdFromText(cluster);
+        if (const auto caller = membership::ParsePeerIdentity(
+                exchange->request().header(membership::kPeerIdentityHeader))) {
+          early_caller_ = caller;
+          early_call_at_ = clock().Monotonic();
+        }
         membership::PeerIdentity self = client_.IdentityFor(0);
         self.activity = activity_;
         net::Http1Response response = http::ErrorText(503, starting_text_);
@@ -179,6 +186,11 @@ void DaemonHost::Serve(EtcdServer* server) {
                                         &server->leases(), &server->maintenance(),
                                         &server->images(), &server->overview(), &server->top()});
   transport_->Start(&server->events());
+  // That peer may dial again only after this member has begun to serve.
+  if (!early_caller_ || clock().Monotonic() - early_call_at_ > kEarlyCallCountsFor) return;
+  server->strand().Post([this, caller = *std::exchange(early_caller_, std::nullopt)] {
+    client_.NoteRefused(client_.IdentityFor(caller.member_id), caller);
+  });
 }
 
 std::unique_ptr<PeerClient> DaemonHost::NewPeerClient(uint64_t member_id) {

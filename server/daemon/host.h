@@ -103,6 +103,9 @@ class DaemonHost final : public Host {
   membership::Activity activity_ = membership::Activity::kUntold;
   std::string starting_text_ = "this member is starting";
   uint64_t calling_cluster_ = 0;
+  // The last member that has dialled while no server ran, and when.
+  std::optional<membership::PeerIdentity> early_caller_;
+  absl::Duration early_call_at_;
   const std::unique_ptr<base::Random> random_ = base::NewSystemRandom();
   std::unique_ptr<net::TlsServerContext> listen_tls_;  // null: plain
   std::unique_ptr<net::TlsClientContext> dial_tls_;

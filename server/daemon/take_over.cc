@@ -6,6 +6,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/datadir/owner.h"
+#include "server/datadir/reuse_note.h"
 #include "server/start/cluster_release.h"
 
 namespace etcdd::server {
@@ -41,6 +42,9 @@ absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
   offline.progress = backup::LogProgress(host.clock(), "taking over an etcd data directory",
                                          [&host] { return !host.Wait(absl::ZeroDuration()); });
   ETCDD_RETURN_IF_ERROR(backup::TakeOverEtcd(offline, dir));
+  // etcd's tools do not record what they have restored, or how far they have bumped it.
+  ETCDD_RETURN_IF_ERROR(NoteRevisionReuse(
+      host.fs(), dir, membership::FindRevisionReuse({.may_lack_writes = restored})));
   ETCDD_LOG(kInfo, "took over an etcd data directory",
             {{"data-dir", dir.root()},
              {"former-member-dir", backup::KeptMemberDir(host.fs(), dir)},

@@ -8,9 +8,11 @@ etcdd_library(
     member_log.cc
     own_dir.cc
     owner.cc
+    reuse_note.cc
     set_aside.cc
     failover_record.cc
     lost_disk.cc
+    yield_mark.cc
   HEADERS
     aside_dir.h
     bootstrap_id_file.h
@@ -23,6 +25,8 @@ etcdd_library(
     member_log.h
     own_dir.h
     owner.h
+    reuse_note.h
     set_aside.h
+    yield_mark.h
   DEPENDS absl::status absl::statusor etcdd_config etcdd_membership etcdd_snap etcdd_start
   PRIVATE_DEPENDS etcdd_apply_wire etcdd_proto etcdd_wal)

@@ -8,12 +8,26 @@
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/file_names.h"
+#include "server/datadir/failover_record.h"
 #include "wal/wal.h"
 
 namespace etcdd::server {
 namespace {
 
 using membership::BootstrapId;
+using membership::Origin;
+
+// Older releases record no origin, but a failover has left its own file.
+BootstrapId WithOrigin(base::FileSystem& fs, const DataDir& dir, BootstrapId id) {
+  if (!id.known() || id.origin != Origin::kUnknown) return id;
+  const auto failover = ReadFailoverRecord(fs, dir).value_or(std::nullopt);
+  if (!failover.has_value() || failover->stage != FailoverRecord::Stage::kClaimed ||
+      failover->others.empty())
+    return id;
+  id.origin = Origin::kFailedOver;
+  id.began_at_seconds = failover->written_at_seconds;
+  return id;
+}
 
 absl::StatusOr<BootstrapId> ReadBootstrapId(base::FileSystem& fs, const DataDir& dir,
                                             uint64_t cluster_id, uint64_t member_id) {
@@ -27,7 +41,7 @@ absl::StatusOr<BootstrapId> ReadBootstrapId(base::FileSystem& fs, const DataDir&
       membership::ParsePeerIdentity(base::WithoutChecksum(content.value_or("")).value_or(""));
   if (stored && stored->bootstrap == missing) return missing;
   if (stored && stored->cluster_id == cluster_id && stored->member_id == member_id) {
-    return stored->bootstrap;
+    return WithOrigin(fs, dir, stored->bootstrap);
   }
   ETCDD_LOG(kWarn, "ignored a corrupt bootstrap ID file; the member takes the ID from its cluster",
             {{"path", BootstrapIdPath(dir)}});
@@ -43,7 +57,7 @@ std::string BootstrapIdPath(const DataDir& dir) {
 BootstrapId StoredBootstrapId(base::FileSystem& fs, const DataDir& dir) {
   const std::string content = base::ReadFile(fs, BootstrapIdPath(dir)).value_or("");
   const auto stored = membership::ParsePeerIdentity(base::WithoutChecksum(content).value_or(""));
-  return stored.has_value() ? stored->bootstrap : BootstrapId();
+  return stored.has_value() ? WithOrigin(fs, dir, stored->bootstrap) : BootstrapId();
 }
 
 absl::Status NoteLostBootstrapId(base::FileSystem& fs, const DataDir& dir) {
@@ -81,27 +95,43 @@ absl::Status WriteIdentity(base::FileSystem& fs, const DataDir& dir,
                             base::WithChecksum(membership::EncodePeerIdentity(self)));
 }
 
-absl::StatusOr<BootstrapId> OpenBootstrapId(base::FileSystem& fs, const DataDir& dir,
-                                            const Bootstrapped& member, const mvcc::View& backend,
-                                            bool forced, base::Random& random) {
+absl::StatusOr<BootstrapId> OpenBootstrapId(Host& host, const DataDir& dir,
+                                            const Bootstrapped& member, const mvcc::View& backend) {
+  base::FileSystem& fs = host.fs();
   ETCDD_ASSIGN_OR_RETURN(BootstrapId id,
                          ReadBootstrapId(fs, dir, member.cluster_id, member.member_id));
-  if (forced) {
-    const uint64_t kept =
-        id.state == BootstrapId::State::kMissing ? 0 : membership::kBootstrapLineageMask;
-    id.state = BootstrapId::State::kKnown;
-    id.value = (id.value & kept) | (random.Next() & ~kept);
-  } else if ((id.state == BootstrapId::State::kMissing || !member.restarted) &&
-             member.storage->hard_state().term == kFoundingTerm) {
+  if ((id.state == BootstrapId::State::kMissing || !member.restarted) &&
+      member.storage->hard_state().term == kFoundingTerm) {
     // An id beside a founder's new WAL is left from a join that was interrupted.
     ETCDD_ASSIGN_OR_RETURN(const int64_t revision, mvcc::LastRevision(backend));
-    id = {BootstrapId::State::kFounding, random.Next(), static_cast<uint64_t>(revision)};
+    const bool is_restored = revision > 1 || fs.Exists(RestoredMarkPath(dir));
+    id = {.state = BootstrapId::State::kFounding,
+          .value = host.random().Next(),
+          .first_revision = static_cast<uint64_t>(revision),
+          .origin = is_restored ? Origin::kRestored : Origin::kCreatedEmpty,
+          .began_at_seconds = absl::ToUnixSeconds(host.clock().Wall())};
   } else if (!id.upgraded || member.storage->hard_state().term > 0) {
     return id;
   }
   id.upgraded = false;  // also for a member that joins
   ETCDD_RETURN_IF_ERROR(WriteIdentity(fs, dir, {member.cluster_id, member.member_id, 0, id}));
   return id;
+}
+
+absl::Status RenewBootstrapId(Host& host, const DataDir& dir, const Bootstrapped& member,
+                              std::optional<Origin> origin) {
+  ETCDD_ASSIGN_OR_RETURN(BootstrapId id,
+                         ReadBootstrapId(host.fs(), dir, member.cluster_id, member.member_id));
+  const uint64_t kept =
+      id.state == BootstrapId::State::kMissing ? 0 : membership::kBootstrapLineageMask;
+  id.state = BootstrapId::State::kKnown;
+  id.value = (id.value & kept) | (host.random().Next() & ~kept);
+  id.upgraded = false;
+  if (origin.has_value()) {
+    id.origin = *origin;
+    id.began_at_seconds = absl::ToUnixSeconds(host.clock().Wall());
+  }
+  return WriteIdentity(host.fs(), dir, {member.cluster_id, member.member_id, 0, id});
 }
 
 }  // namespace etcdd::server

@@ -8,13 +8,13 @@
 // Blocks. Thread-safe for different directories.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "mvcc/backend/view.h"
 #include "server/base/file_system.h"
-#include "server/base/random.h"
 #include "server/config/data_dir.h"
 #include "server/membership/peer_identity.h"
 #include "server/start/bootstrap.h"
@@ -51,11 +51,15 @@ absl::Status SaveToldBootstrapId(base::FileSystem& fs, const DataDir& dir, uint6
                                  uint64_t member_id, const membership::BootstrapId& id);
 
 // Returns the bootstrap id with which the server starts, and first saves any change durably. A
-// member of a newly founded or restored cluster gets a random candidate for the id. With `forced`
-// (a failover), the member gets a new id. A corrupt file counts as missing.
-absl::StatusOr<membership::BootstrapId> OpenBootstrapId(base::FileSystem& fs, const DataDir& dir,
+// member of a newly founded or restored cluster gets a random candidate for the id, and records
+// that origin. A corrupt file counts as missing.
+absl::StatusOr<membership::BootstrapId> OpenBootstrapId(Host& host, const DataDir& dir,
                                                         const Bootstrapped& member,
-                                                        const mvcc::View& backend, bool forced,
-                                                        base::Random& random);
+                                                        const mvcc::View& backend);
+
+// Saves a new id for the history that a failover begins, durably. Without `origin`, it keeps the
+// former one.
+absl::Status RenewBootstrapId(Host& host, const DataDir& dir, const Bootstrapped& member,
+                              std::optional<membership::Origin> origin);
 
 }  // namespace etcdd::server

@@ -181,6 +181,8 @@ absl::StatusOr<DirectoryState> ReadDirectory(base::FileSystem& fs, const Config&
   ReadLogState(fs, config, dir, &state);
   ETCDD_RETURN_IF_ERROR(ReadFailoverState(fs, dir, &state));
   state.history = StoredBootstrapId(fs, dir);
+  state.is_unserved_restore = fs.Exists(RestoredMarkPath(dir));
+  state.yielded = ReadYieldMark(fs, dir);
   // To go from `auto` to a cluster of one with a token is a choice, and not a loss of flags.
   state.has_sought_cluster = fs.Exists(DirectoryIdPath(dir)) &&
                              (ReadDirectoryId(fs, config) == 0 ||

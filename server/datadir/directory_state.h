@@ -38,6 +38,7 @@
 #include "server/datadir/failover_record.h"
 #include "server/datadir/member_log.h"
 #include "server/datadir/owner.h"
+#include "server/datadir/yield_mark.h"
 #include "server/membership/peer_identity.h"
 
 namespace etcdd::server {
@@ -85,6 +86,8 @@ struct DirectoryState {
   Damage noted;                    // the note's content
   std::optional<Owner> owner;
   membership::BootstrapId history;
+  bool is_unserved_restore = false;  // the files were restored, and no member has served from them
+  std::optional<YieldMark> yielded;
   // A failover that has taken effect, and whose member has not served yet.
   std::optional<FailoverRecord> failover;
   // There is a failover record that does not count: the failover never took effect, or an older

@@ -24,7 +24,7 @@ void ForEachNumber(Record& record, const Visit& visit) {
             record.log_index, record.last_revision, record.archived_revision,
             record.last_removal_index, record.bump_step, record.highest_revision, record.seen_term,
             record.seen_index, record.seen_other_entries, record.accepts_later_writes,
-            record.written_at_seconds);
+            record.written_at_seconds, record.has_heard_all);
 }
 // 1.2.0 writes only so many.
 constexpr size_t kRecordNumbersMin = 11;

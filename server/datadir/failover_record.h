@@ -59,6 +59,7 @@ struct FailoverRecord {
   uint64_t seen_other_entries = 0;
   bool accepts_later_writes = false;  // also those that reach the archive after the plan
   int64_t written_at_seconds = 0;     // Unix time; 0: 1.2.0 has written the record
+  bool has_heard_all = false;         // every other member has told the plan its revision
 
   // Whether `log` shows that the other members were removed, and no election was held since.
   bool IsInEffect(const LogFacts& log) const;

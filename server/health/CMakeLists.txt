@@ -7,5 +7,7 @@ etcdd_library(
 etcdd_library(
   NAME etcdd_health
   SOURCES condition_texts.cc diagnosis.cc answers.cc facts.cc summary.cc remedies.cc
+    divergence.cc precedence.cc cut_off.cc
   HEADERS condition_texts.h diagnosis.h answers.h facts.h summary.h remedies.h
+    divergence.h precedence.h cut_off.h
   DEPENDS absl::strings absl::time etcdd_advice etcdd_base etcdd_proto)

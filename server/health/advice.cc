@@ -37,7 +37,12 @@ std::vector<RemedyStep> StepsToJoin(const Setup& setup, bool is_added_by_hand) {
   if (setup.is_auto && !setup.lists_others) steps.push_back(kListMembers);
   if (setup.has_data) steps.push_back(kSetAside);
   steps.push_back(kStart);
+  if (!setup.is_auto) steps.push_back(kPromoteMember);
   return steps;
+}
+
+const char* CredentialsText(const Setup& setup) {
+  return setup.backup_url.starts_with("s3:") ? " with the member's AWS_* variables" : "";
 }
 
 // The list has only this member, whatever its settings still list.
@@ -51,24 +56,40 @@ std::string RestoreText(const Setup& setup) {
                  FlagIfSet("data-dir", setup.data_dir), FlagIfSet("wal-dir", setup.wal_dir),
                  FlagIfSet("name", setup.name),
                  FlagIfSet("initial-advertise-peer-urls", setup.peer_urls), list) +
-         (setup.backup_url.starts_with("s3:") ? " with the member's AWS_* variables" : "");
+         CredentialsText(setup);
+}
+
+// Each of the `flags` follows a space.
+template <typename... Flags>
+std::string ArchiveText(const char* verb, const Setup& setup, const Flags&... flags) {
+  return RunText("etcddutl backup ", verb, " ", ShellWord(setup.backup_url),
+                 FlagIfSet("key-file", setup.backup_key_file), flags...) +
+         CredentialsText(setup);
 }
 
 std::string StepText(RemedyStep step, const Setup& setup) {
   const std::string wal = FlagIfSet("wal-dir", setup.wal_dir);
   const char* const settings = setup.is_service ? kServiceSettings : " -- FLAGS";
+  const std::string timeline = FlagIfSet("timeline", setup.timeline);
+  const uint64_t id = setup.listed_id.value_or(0);
+  const std::string id_word = id == 0 ? "ID" : base::LogId(id);
+  const char* const which_id = id == 0 ? " with the ID that is listed for it" : "";
   switch (step) {
     case RemedyStep::kStop:
       return setup.is_service ? RunText("systemctl stop etcdd") : "stop the member";
-    case RemedyStep::kRemoveMember: {
-      const uint64_t id = setup.listed_id.value_or(0);
-      return RunText("etcdctl member remove ", id == 0 ? "ID" : base::LogId(id)) +
-             (id == 0 ? " with the ID that is listed for it" : " unless it is removed already");
-    }
-    case RemedyStep::kAddMember:  // with `auto`, a learner promotes itself
+    case RemedyStep::kRemoveMember:
+      return RunText("etcdctl member remove ", id_word) +
+             (id == 0 ? which_id : " unless it is removed already");
+    case RemedyStep::kAddMember:
       return RunText("etcdctl member add ", ShellWord(setup.name),
-                     setup.is_auto ? " --learner" : "",
-                     " --peer-urls=", ShellWord(setup.peer_urls));
+                     " --learner --peer-urls=", ShellWord(setup.peer_urls));
+    case RemedyStep::kPromoteMember:  // by default, a cluster takes one learner at a time
+      return RunText("etcdctl member promote ID") +
+             " with its new ID until that succeeds, before you add another member";
+    case RemedyStep::kUpdateAddress:
+      return RunText("etcdctl member update ", id_word,
+                     " --peer-urls=", ShellWord(setup.peer_urls)) +
+             which_id;
     case RemedyStep::kTakeVariables:
       return "put the variables that it prints into the member's settings";
     case RemedyStep::kListMembers:
@@ -89,6 +110,23 @@ std::string StepText(RemedyStep step, const Setup& setup) {
       return RestoreText(setup);
     case RemedyStep::kRestoreAtStart:
       return "restart all members with --backup-restore-if-empty";
+    case RemedyStep::kStartWithUnusedArchive:
+      return "restart all members with an unused --backup-url";
+    case RemedyStep::kStartWithoutRestore:
+      return "restart all members without --backup-restore-if-empty";
+    case RemedyStep::kListLostWrites:
+      return ArchiveText("lost-writes", setup, timeline);
+    case RemedyStep::kPutBack:
+      return "repeat that command with --put-back";
+    case RemedyStep::kAcceptLoss:
+      return ArchiveText("accept-loss", setup, FlagIfSet("keep-timeline", setup.timeline));
+    case RemedyStep::kSaveTimeline:
+      return ArchiveText("restore", setup, timeline, FlagIfSet("to-file", setup.timeline + ".db"));
+    case RemedyStep::kRestoreTimeline:
+      return absl::StrCat("stop all members, and restore them with", timeline, " (",
+                          kPageOnEmptyStart, ")");
+    case RemedyStep::kDeleteTimeline:
+      return ArchiveText("delete-timeline", setup, timeline);
     case RemedyStep::kSalvage:
       return RunText("etcddutl salvage ", ShellWord(setup.data_dir), wal, " --to NEW");
     case RemedyStep::kExportSnapshot:
@@ -140,6 +178,26 @@ std::vector<RemedyStep> StepsOf(Remedy remedy, const Setup& setup) {
       return {kStop, kSalvage};
     case Remedy::kExportSnapshot:
       return {kExportSnapshot};
+    case Remedy::kListAllMembers:
+      return {kStop, kListMembers, kStart};
+    case Remedy::kUpdateAddress:
+      return {kUpdateAddress};
+    case Remedy::kStartWithUnusedArchive:
+      return {kStartWithUnusedArchive};
+    case Remedy::kStartWithoutRestore:
+      return {kStartWithoutRestore};
+    case Remedy::kListLostWrites:
+      return {kListLostWrites};
+    case Remedy::kPutBack:
+      return {kPutBack};
+    case Remedy::kAcceptLoss:
+      return {kAcceptLoss};
+    case Remedy::kSaveTimeline:
+      return {kSaveTimeline};
+    case Remedy::kRestoreTimeline:
+      return {kRestoreTimeline};
+    case Remedy::kDeleteTimeline:
+      return {kDeleteTimeline};
     case Remedy::kDeleteMark:
       break;
   }

@@ -24,6 +24,18 @@ inline constexpr char kPageOnRestoring[] = R"(docs/backup.md, "Restore a cluster
 inline constexpr char kPageOnTimelines[] = R"(docs/backup.md, "Two clusters in one archive")";
 inline constexpr char kPageOnFullDatabase[] = R"(docs/operations.md, "A full database")";
 inline constexpr char kPageOnRepairs[] = R"(docs/reference/messages.md, "A repair waits or stops")";
+inline constexpr char kPageOnDamage[] = "docs/damage.md";
+inline constexpr char kPageOnTwoClusters[] = R"(docs/troubleshooting.md, "Two clusters run")";
+inline constexpr char kPageOnRestoringAgain[] = R"(docs/backup.md, "After the restore")";
+inline constexpr char kPageOnEmptyStart[] = R"(docs/backup.md, "A cluster has started empty")";
+inline constexpr char kPageOnAcceptingLoss[] = R"(docs/backup.md, "Accept a loss")";
+inline constexpr char kPageOnLostWrites[] = R"(docs/undo.md, "Lost writes")";
+inline constexpr char kPageOnFailingBack[] = R"(docs/sites.md, "Fail back")";
+inline constexpr char kPageOnRehearsals[] = R"(docs/sites.md, "Rehearse a failover")";
+inline constexpr char kPageOnWaiting[] =
+    R"(docs/reference/membership-rules.md, "Why a member waits")";
+inline constexpr char kPageOnLearnerLimit[] =
+    R"(docs/reference/membership-rules.md, "The learner limit")";
 // For an operator whose cluster may use a revision for the second time.
 inline constexpr char kRestartClients[] = "restart all clients that watch or cache keys";
 
@@ -41,7 +53,8 @@ struct Setup {
   bool has_data = true;
   // The ID under which the cluster may list it; 0: not known. nullopt: it is not listed.
   std::optional<uint64_t> listed_id = std::nullopt;
-  std::string mark = {};  // the file of Remedy::kDeleteMark
+  std::string mark = {};      // the file of Remedy::kDeleteMark
+  std::string timeline = {};  // that a remedy for the archive reads, keeps or deletes
 };
 
 Setup SetupOf(const Config& config, std::optional<uint64_t> listed_id = std::nullopt);
@@ -57,13 +70,25 @@ enum class Remedy : uint8_t {
   kRestoreAtStart,    // lets empty members with `auto` restore the archive
   kSalvage,
   kExportSnapshot,
-  kDeleteMark,  // deletes a file that keeps a start or a repair from going on
+  kDeleteMark,      // deletes a file that keeps a start or a repair from going on
+  kListAllMembers,  // lets an empty member with `auto` find its cluster
+  kUpdateAddress,   // makes the cluster list the member at Setup::peer_urls; needs a quorum
+  // These let empty members with `auto` create an empty cluster.
+  kStartWithUnusedArchive,
+  kStartWithoutRestore,
+  // These work on the archive.
+  kListLostWrites,
+  kPutBack,     // follows kListLostWrites
+  kAcceptLoss,  // keeps the timeline, and gives up what it lacks
+  kSaveTimeline,
+  kRestoreTimeline,
+  kDeleteTimeline,
 };
 
 enum class RemedyStep : uint8_t {
   kStop,
   kRemoveMember,
-  kAddMember,
+  kAddMember,      // always as a learner, so that the quorum does not need it before it runs
   kTakeVariables,  // that `member add` has printed
   kListMembers,
   kSetAside,
@@ -76,6 +101,16 @@ enum class RemedyStep : uint8_t {
   kExportSnapshot,
   kDeleteMark,
   kStart,
+  kPromoteMember,  // with `auto`, a learner promotes itself
+  kUpdateAddress,
+  kStartWithUnusedArchive,
+  kStartWithoutRestore,
+  kListLostWrites,
+  kPutBack,
+  kAcceptLoss,
+  kSaveTimeline,
+  kRestoreTimeline,
+  kDeleteTimeline,
 };
 
 std::vector<RemedyStep> StepsOf(Remedy remedy, const Setup& setup);

@@ -16,6 +16,7 @@ namespace etcdd::server {
 namespace {
 
 constexpr char kTwoClustersRun[] = "two clusters run";
+constexpr char kDataDiffers[] = "members hold different data";
 constexpr char kNobodyReports[] = "no member has reported on it";
 
 v1::Answer MakeAnswer(v1::Answer::Verdict verdict, std::string_view evidence) {
@@ -33,6 +34,7 @@ v1::Answer AnswerFailure(const v1::OverviewResponse& overview) {
   using enum base::ConditionKind;
   const int64_t spare = overview.failures_tolerated();
   if (HasCondition(overview, kTwoClusters)) return No(kTwoClustersRun);
+  if (HasCondition(overview, kMembersDiverged)) return No(kDataDiffers);
   if (RequestsFail(overview)) return No("requests fail already");
   if (spare == 0 && HasCondition(overview, kNoAnswer)) return NotChecked("see no_answer");
   if (spare == 0 && HasCondition(overview, kMemberUnknown)) return NotChecked("see member_unknown");
@@ -55,6 +57,8 @@ v1::Answer AnswerFailure(const v1::OverviewResponse& overview) {
 // The worst answer of any member.
 v1::Answer AnswerRejoin(const v1::OverviewResponse& overview) {
   if (HasCondition(overview, base::ConditionKind::kTwoClusters)) return NotChecked(kTwoClustersRun);
+  if (HasCondition(overview, base::ConditionKind::kMembersDiverged))
+    return NotChecked(kDataDiffers);
   if (std::ranges::none_of(overview.members(), &v1::MemberOverview::has_rejoin)) {
     return NotChecked(kNobodyReports);
   }
@@ -93,6 +97,7 @@ v1::Answer AnswerRestore(const v1::OverviewResponse& overview, const v1::BackupV
   using enum base::ConditionKind;
   if (HasCondition(overview, kTwoClusters)) return NotChecked(kTwoClustersRun);
   if (HasCondition(overview, kBackupTwoClusters)) return NotChecked(kTwoClustersRun);
+  if (HasCondition(overview, kMembersDiverged)) return NotChecked(kDataDiffers);
   if (HasCondition(overview, kBackupNotRestorable)) return No("see backup_not_restorable");
   if (HasCondition(overview, kBackupNotChecked)) return NotChecked("see backup_not_checked");
   int reporting = 0;

@@ -44,18 +44,30 @@ absl::Span<const ConditionText> ConditionTexts() {
        "delete keys and compact. The alarm then ends by itself; if it stays, run `etcdctl alarm "
        "disarm` (docs/operations.md, \"A full database\")."},
       {"two_clusters", kCritical, "Two clusters run, so clients may see different data.",
-       "Check --endpoints. Stop all members of the wrong cluster, and replace them. Keep their "
-       "data, "
-       "which may hold writes that the other cluster lacks (docs/troubleshooting.md, \"Two "
-       "clusters run\")."},
+       "Check doctor's --endpoints. Stop all members of the wrong cluster, and replace them. Keep "
+       "their data, which may hold writes that the other cluster lacks, and restart their clients "
+       "(docs/troubleshooting.md, \"Two clusters run\")."},
       {"other_cluster", kCritical,
-       "The member is alone in its cluster, and a member of its --initial-cluster runs in another.",
-       "Correct --initial-cluster if it is wrong. If the member's data is left over, keep that "
-       "data "
-       "and replace the member (docs/membership.md, \"Replace a member\")."},
+       "A member that this one expects in its cluster runs in another, so clients may see "
+       "different data.",
+       "Correct --initial-cluster if it is wrong. Otherwise choose a side by the detail: a restore "
+       "or a failover was somebody's decision, and a cluster that was created empty may lack your "
+       "data. Stop the members of the other side, keep their data, replace them, and restart their "
+       "clients (docs/troubleshooting.md, \"Two clusters run\")."},
+      {"members_diverged", kCritical,
+       "Members have committed different writes, so they hold different data. Disks may have been "
+       "rolled back.",
+       "Stop the members of the side that you give up, and keep their data, which has writes that "
+       "the others lack. If the rest has no quorum, fail over to one of them. Then replace the "
+       "stopped members, and restart their clients (docs/troubleshooting.md, \"Two clusters "
+       "run\")."},
       {"standby_corrupt", kWarning,
        "The standby holds other data than the voters, so it refuses requests.",
        "Do not fail over to it. Replace it (docs/membership.md, \"Replace a member\")."},
+      {"address_changed", kWarning,
+       "The member has another peer address than the cluster lists, so the others do not reach it.",
+       "Give it the listed address back; that loses no write. Or make the cluster list the new one "
+       "(docs/membership.md, \"Change a member's address\")."},
       {"member_unreachable", kWarning, "The member does not answer.",
        "Check its network, and start it if it has its data. If it waits, do what the detail says. "
        "If its data is lost, replace it (docs/membership.md, \"Replace a member\")."},
@@ -142,7 +154,7 @@ absl::Span<const ConditionText> ConditionTexts() {
        "warns\")."},
       {"backup_not_checked", kUnknown, "The dry run of a restore has no result yet.",
        "Wait for the first base backup. Otherwise check the store of --backup-url, or raise "
-       "--command-timeout."},
+       "doctor's --command-timeout."},
       {"disk_almost_full", kWarning,
        "The disk is almost full. The member refuses puts when it is full.",
        "Make room on it, or enlarge it."},

@@ -14,6 +14,7 @@
 #include "server/base/log.h"
 #include "server/base/text/utf8.h"
 #include "server/health/condition_texts.h"
+#include "server/health/divergence.h"
 #include "server/health/facts.h"
 #include "server/health/remedies.h"
 #include "server/health/summary.h"
@@ -49,6 +50,11 @@ v1::Rejoin AdmissionBy(const v1::MemberOverview& peer, const v1::MemberOverview&
   return link->admission();
 }
 
+bool Reports(const v1::MemberOverview& member, base::ConditionKind kind) {
+  return std::ranges::any_of(member.vitals().conditions(),
+                             [kind](const v1::Condition& each) { return IsKind(each, kind); });
+}
+
 class Diagnosis {
  public:
   Diagnosis(ClusterFacts facts, v1::OverviewResponse* overview)
@@ -59,6 +65,7 @@ class Diagnosis {
       if (alarm.alarm() == etcdserverpb::NOSPACE) Add(kNoSpaceAlarm, alarm.memberid(), "");
       if (alarm.alarm() == etcdserverpb::CORRUPT) Add(kCorruptionAlarm, alarm.memberid(), "");
     }
+    for (const v1::MemberOverview& member : overview_.members()) CheckDivergence(member);
     for (const v1::MemberOverview& member : overview_.members()) CheckMember(member, due_index);
     for (const v1::MemberOverview& member : overview_.members()) CheckLinks(member);
     CheckQuorum();
@@ -88,6 +95,41 @@ class Diagnosis {
     return crashes;
   }
 
+  // A corrupt store explains a wrong revision, and has a condition of its own.
+  bool HaveDiverged(const v1::MemberOverview& one, const v1::MemberOverview& other) const {
+    const auto is_corrupt = [this](const v1::MemberOverview& member) {
+      return facts_.Of(member.id()).has_corruption_alarm || Reports(member, kStandbyCorrupt);
+    };
+    return LogsDiverge(one.vitals(), other.vitals()) ||
+           (!is_corrupt(one) && !is_corrupt(other) &&
+            RevisionsDiverge(one.vitals(), other.vitals()));
+  }
+
+  void CheckDivergence(const v1::MemberOverview& member) {
+    std::set<std::string> others;
+    for (const v1::MemberOverview& other : overview_.members()) {
+      if (HaveDiverged(member, other)) others.insert(NameIn(overview_, other.id()));
+    }
+    if (others.empty()) return;
+    diverged_.insert(member.id());
+    Add(kMembersDiverged, member.id(),
+        absl::StrCat("at revision ", member.vitals().applied_revision(), ", with other data than ",
+                     absl::StrJoin(others, ", ")));
+  }
+
+  // Behind NAT, a member may fail to reach its own address although the others do.
+  bool HasMoved(uint64_t member_id) const {
+    bool is_reported = false;
+    for (const v1::MemberOverview& member : overview_.members()) {
+      is_reported |= member.id() == member_id && Reports(member, kAddressChanged);
+      for (const v1::Link& link : member.vitals().links()) {
+        if (link.member_id() == member_id && link.error().empty() && link.dial_error().empty())
+          return false;
+      }
+    }
+    return is_reported;
+  }
+
   void TakeOwnConditions(const v1::MemberOverview& member) {
     const v1::Vitals& vitals = member.vitals();
     const auto is_part_of_full = [&vitals](const v1::Condition& each) {
@@ -96,6 +138,7 @@ class Diagnosis {
     };
     for (v1::Condition each : vitals.conditions()) {
       if (is_part_of_full(each)) continue;
+      if (IsKind(each, kAddressChanged) && !HasMoved(member.id())) continue;
       if (IsKind(each, kRequestsTimeOut) && vitals.disk_is_full()) continue;  // that is the cause
       if (IsKind(each, kCrashesRepeat) && CountCrashes() < kClusterCrashesMin) continue;
       // The voters go on without a standby, which is then not ready.
@@ -120,6 +163,8 @@ class Diagnosis {
     if (!facts.reports_faults) {
       if (facts.disk_is_stalled) Add(kDiskStalled, member.id(), "");
       Add(kMemberUnknown, member.id(), member.error());
+    } else if (diverged_.contains(member.id())) {
+      // Its index says nothing about the others' entries.
     } else if (facts.is_behind) {
       Add(kMemberBehind, member.id(),
           absl::StrCat("it has applied entry ", vitals.applied_index(), " of ", due_index));
@@ -136,6 +181,12 @@ class Diagnosis {
 
   void CheckLinks(const v1::MemberOverview& member) {
     for (const v1::Link& link : member.vitals().links()) {
+      const bool fails = !link.error().empty() || !link.dial_error().empty();
+      if (fails && HasMoved(link.member_id())) {  // that is the cause
+        blocked_.insert(link.member_id());
+        working_.erase(link.member_id());
+        continue;
+      }
       if (!link.dial_error().empty() && facts_.Of(link.member_id()).is_reachable) {
         Add(kPeerConnectFails, link.member_id(),
             absl::StrCat("from ", NameIn(overview_, member.id()), ": ", link.dial_error()));
@@ -278,6 +329,7 @@ class Diagnosis {
   v1::OverviewResponse& overview_;
   std::set<uint64_t> working_;  // voters that are known to count towards a quorum
   std::set<uint64_t> blocked_;  // members at either end of a connection that fails
+  std::set<uint64_t> diverged_;
 };
 
 }  // namespace
@@ -320,6 +372,7 @@ void AddCondition(base::ConditionKind kind, uint64_t member_id, std::string_view
 void Diagnose(uint64_t due_index, v1::OverviewResponse* overview) {
   Diagnosis(GatherFacts(*overview, due_index), overview).Run(due_index);
   CompleteRemedies(overview);
+  AddSteps(/*other_clusters=*/{}, overview);
   Summarize(overview);
 }
 

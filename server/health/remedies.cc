@@ -2,14 +2,18 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <set>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "server/config/config.h"
+#include "server/health/condition_texts.h"
 #include "server/health/diagnosis.h"
 
 namespace etcdd::server {
@@ -137,6 +141,88 @@ std::string CompletedRemedy(const v1::OverviewResponse& overview, const v1::Memb
   return remedy;
 }
 
+// Steps continue the general remedy, and would not fit one that has replaced it.
+bool HasGeneralRemedy(const v1::Condition& condition) {
+  const auto texts = ConditionTexts();
+  const auto* const text = std::ranges::find(texts, condition.name(), &ConditionText::name);
+  return text != texts.end() && condition.remedy().starts_with(text->remedy) &&
+         !absl::StrContains(condition.remedy(), '`');
+}
+
+// Returns a sentence after a space.
+std::string StepsText(const std::string& where, Remedy remedy, const v1::MemberOverview& member) {
+  const v1::MemberSetup& told = member.setup();
+  const Setup setup{.peer_urls = absl::StrJoin(told.peer_urls(), ","),
+                    .is_auto = told.is_auto(),
+                    .lists_others = told.lists_others(),
+                    .is_service = told.is_service(),
+                    .listed_id = member.id()};
+  return absl::StrCat(" ", where, ", ", Advice(remedy, setup), ".");
+}
+
+// Only the steps for such a member need none of its paths.
+bool JoinsByItself(const v1::MemberOverview& member) {
+  return member.setup().is_service() && member.setup().is_auto() && member.setup().lists_others();
+}
+
+// The operator chooses among the survivors, whose setups may differ.
+std::string FailoverSteps(const v1::OverviewResponse& overview) {
+  std::map<bool, std::vector<const v1::MemberOverview*>> by_is_service;
+  bool have_all_told = true;
+  for (const v1::MemberOverview& member : overview.members()) {
+    if (!member.is_reachable()) continue;
+    have_all_told &= member.has_setup();
+    if (member.has_setup()) by_is_service[member.setup().is_service()].push_back(&member);
+  }
+  const auto add_name = [&overview](std::string* out, const v1::MemberOverview* member) {
+    *out += NameIn(overview, member->id());
+  };
+  std::string text;
+  for (const auto& [is_service, members] : by_is_service) {
+    const std::string where =
+        have_all_told && by_is_service.size() == 1
+            ? "On that member's machine"
+            : "If you choose " + absl::StrJoin(members, " or ", add_name) + ", on its machine";
+    text += StepsText(AsDetail(where), Remedy::kFailOver, *members.front());
+  }
+  return text;
+}
+
+// Either cluster may be the wrong one, so the steps must fit all members that answer.
+std::string JoinSteps(const v1::OverviewResponse& overview,
+                      absl::Span<const v1::OverviewResponse> other_clusters) {
+  const auto all_join = [](const v1::OverviewResponse& cluster) {
+    return std::ranges::any_of(cluster.members(), JoinsByItself) &&
+           std::ranges::all_of(cluster.members(), [](const v1::MemberOverview& member) {
+             return JoinsByItself(member) || (!member.is_reachable() && !member.has_setup());
+           });
+  };
+  if (!all_join(overview) || !std::ranges::all_of(other_clusters, all_join)) return "";
+  return StepsText("On the machine of each member that you replace", Remedy::kJoinAgain,
+                   *std::ranges::find_if(overview.members(), JoinsByItself));
+}
+
+std::string StepsFor(const v1::Condition& condition, const v1::OverviewResponse& overview,
+                     absl::Span<const v1::OverviewResponse> other_clusters) {
+  using enum base::ConditionKind;
+  const auto is = [&condition](base::ConditionKind kind) { return IsKind(condition, kind); };
+  // A member that has a leader may only fail to dial the others, while the cluster takes writes.
+  if (is(kNoQuorum)) return overview.leader() == 0 ? FailoverSteps(overview) : "";
+  if (is(kTwoClusters)) return JoinSteps(overview, other_clusters);
+  const auto member =
+      std::ranges::find(overview.members(), condition.member_id(), &v1::MemberOverview::id);
+  if (member == overview.members().end()) return "";
+  if (is(kAddressChanged) && !member->setup().peer_urls().empty() &&
+      !HasCondition(overview, kNoQuorum)) {
+    return StepsText("To list the new one", Remedy::kUpdateAddress, *member);
+  }
+  if (!JoinsByItself(*member)) return "";
+  if (is(kMemberUnreachable)) {
+    return StepsText("With or without its data, on its machine", Remedy::kStartMember, *member);
+  }
+  return is(kStandbyCorrupt) ? StepsText("On its machine", Remedy::kJoinAgain, *member) : "";
+}
+
 }  // namespace
 
 void CompleteRemedies(v1::OverviewResponse* overview) {
@@ -154,25 +240,25 @@ void CompleteRemedies(v1::OverviewResponse* overview) {
   }
 }
 
-void AddSteps(const Setup& reporter, ConditionList* conditions) {
-  using enum base::ConditionKind;
-  // The steps are for another member, so they name nothing of the reporter's own.
-  const Setup any{.is_auto = true, .lists_others = true, .is_service = reporter.is_service};
-  const bool joins_by_itself = reporter.is_service && reporter.is_auto && reporter.lists_others;
-  for (v1::Condition& each : *conditions) {
-    const auto add = [&](const char* where, Remedy remedy) {
-      absl::StrAppend(each.mutable_remedy(), " ", where, ", ", Advice(remedy, any), ".");
-    };
-    if (absl::StrContains(each.remedy(), '`')) continue;
-    if (IsKind(each, kNoQuorum)) add("On that member's machine", Remedy::kFailOver);
-    if (!joins_by_itself) continue;
-    if (IsKind(each, kMemberUnreachable)) {
-      add("With or without its data, on its machine", Remedy::kStartMember);
-    }
-    if (IsKind(each, kTwoClusters) || IsKind(each, kOtherCluster) ||
-        IsKind(each, kStandbyCorrupt)) {
-      add("On the machine of each member that you replace", Remedy::kJoinAgain);
-    }
+v1::MemberSetup SetupToTell(const Config& config) {
+  const Setup setup = SetupOf(config);
+  v1::MemberSetup told;
+  told.set_is_service(setup.is_service);
+  told.set_is_auto(setup.is_auto);
+  told.set_lists_others(setup.lists_others);
+  // After the first start, the flag may be left out.
+  const std::vector<std::string> urls = UrlTexts(config.initial_advertise_peer_urls);
+  if (urls != UrlTexts(Config().initial_advertise_peer_urls)) {
+    told.mutable_peer_urls()->Add(urls.begin(), urls.end());
+  }
+  return told;
+}
+
+void AddSteps(absl::Span<const v1::OverviewResponse> other_clusters,
+              v1::OverviewResponse* overview) {
+  for (v1::Condition& each : *overview->mutable_conditions()) {
+    if (!HasGeneralRemedy(each)) continue;
+    *each.mutable_remedy() += StepsFor(each, *overview, other_clusters);
   }
 }
 

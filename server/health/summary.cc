@@ -10,6 +10,7 @@
 #include "server/health/answers.h"
 #include "server/health/condition_texts.h"
 #include "server/health/diagnosis.h"
+#include "server/health/precedence.h"
 
 namespace etcdd::server {
 namespace {
@@ -30,7 +31,8 @@ Gravity GravityOf(const v1::Condition& condition, bool is_of_learner, bool lacks
   }
   if (condition.severity() == v1::Condition::CRITICAL) return Gravity::kOutage;
   if (condition.severity() != v1::Condition::WARNING) return Gravity::kUnknown;
-  if (!is_of_learner && IsAnyKind(condition, {kMemberUnreachable, kPeerLinkDown})) {
+  if (!is_of_learner &&
+      IsAnyKind(condition, {kStandbyCorrupt, kAddressChanged, kMemberUnreachable, kPeerLinkDown})) {
     // A cause is as grave as its effect.
     return lacks_leader ? Gravity::kOutage : Gravity::kLostVoter;
   }
@@ -41,8 +43,8 @@ Gravity GravityOf(const v1::Condition& condition, bool is_of_learner, bool lacks
   return risks_data ? Gravity::kDataAtRisk : Gravity::kWarning;
 }
 
-// At equal gravity, the order of the kinds puts causes before their effects. A kind of a later
-// release comes after the known ones.
+// At equal gravity, a remedy comes before those that refer to it, and the order of the kinds puts
+// causes before their effects. A kind of a later release comes after the known ones.
 void SortConditions(v1::OverviewResponse* overview) {
   ConditionList& list = *overview->mutable_conditions();
   const bool lacks_leader = std::ranges::any_of(list, [](const v1::Condition& each) {
@@ -54,7 +56,7 @@ void SortConditions(v1::OverviewResponse* overview) {
   const auto place = [&](const v1::Condition* condition) {
     const auto member = std::ranges::find(members, condition->member_id(), &v1::MemberOverview::id);
     const bool is_of_learner = member != members.end() && member->is_learner();
-    return std::tuple(GravityOf(*condition, is_of_learner, lacks_leader),
+    return std::tuple(GravityOf(*condition, is_of_learner, lacks_leader), IsDeferred(*condition),
                       std::ranges::find(texts, condition->name(), &ConditionText::name),
                       NameIn(*overview, condition->member_id()));
   };
@@ -69,6 +71,10 @@ std::string DescribeState(const v1::OverviewResponse& overview) {
   };
   const v1::Answer::Verdict failure = overview.answers().failure().verdict();
   const std::string no_spare = failure == v1::Answer::NO ? " No member may fail." : "";
+  if (HasCondition(overview, base::ConditionKind::kMembersDiverged) &&
+      !HasCondition(overview, base::ConditionKind::kTwoClusters)) {
+    return "Members hold different data." + no_spare;
+  }
   if (RequestsFail(overview) || HasCondition(overview, base::ConditionKind::kBackupTwoClusters)) {
     const bool is_split =
         !RequestsFail(overview) || HasCondition(overview, base::ConditionKind::kTwoClusters);
@@ -106,6 +112,7 @@ std::string DescribeRisks(const v1::OverviewResponse& overview) {
 }  // namespace
 
 void Summarize(v1::OverviewResponse* overview) {
+  DeferRemedies(overview);
   SortConditions(overview);
   if (RequestsFail(*overview)) overview->set_failures_tolerated(0);
   *overview->mutable_answers() = AnswersOf(*overview);

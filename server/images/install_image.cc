@@ -8,6 +8,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
+#include "server/health/advice.h"
 #include "server/start/bootstrap.h"
 #include "snap/db_file.h"
 
@@ -80,7 +81,7 @@ absl::Status NoImageError(uint64_t snapshot_index, uint64_t consistent_index,
   return absl::FailedPreconditionError(absl::StrCat(
       "failed to recover v3 backend from snapshot: failed to find database snapshot file (snap: "
       "snapshot file doesn't exist): ",
-      reason, "; restore this member from a backup or re-add it to its cluster"));
+      reason, "; see ", kPageOnReplacing));
 }
 
 }  // namespace

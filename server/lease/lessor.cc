@@ -51,8 +51,7 @@ absl::Status Lessor::Restore(const mvcc::View& view, uint64_t index) {
         if (key.size() != 8 ||
             !record.ParseFromArray(value.data(), static_cast<int>(value.size()))) {
           broken = absl::DataLossError(
-              "the lease bucket holds a record that is no lease; restore this member from a "
-              "backup or from its cluster");
+              "the lease bucket holds a record that is no lease; see docs/damage.md");
           return false;
         }
         auto lease = std::make_unique<Lease>();

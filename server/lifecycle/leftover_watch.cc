@@ -4,45 +4,38 @@
 #include <string>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/datadir/failover_record.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
-#include "server/lifecycle/start_decision.h"
 #include "server/member/local_member.h"
 #include "server/member/replacement.h"
 #include "server/start/join.h"
-#include "server/start/stop_reason.h"
 
 namespace etcdd::server {
 namespace {
 
 constexpr absl::Duration kLeftoverInterval = absl::Seconds(1);
 
-// Learners do not count: an empty peer joins leftover data too.
-bool IsOnlyVoter(const membership::Cluster& cluster) {
-  return cluster.Voters() == std::vector<uint64_t>{cluster.local_member_id()};
+bool IsRestored(const membership::PeerIdentity& own) {
+  return OriginOf(own.bootstrap) == membership::Origin::kRestored;
 }
 
 }  // namespace
 
 void LeftoverWatch::Start() {
   WatchOtherData();
-  if (config_.initial_cluster.size() > 1) WatchPeers();
-  const bool has_failed_over =
-      parts_.host->fs().Exists(FailoverRecordPath(DataDir(config_.data_dir)));
-  if ((has_failed_over || config_.standby) && !server_->is_learner()) DialFormerVoters();
+  const auto failover = ReadFailoverRecord(parts_.host->fs(), DataDir(config_.data_dir));
+  has_failed_over_ = !failover.ok() || failover->has_value();
+  if (failover.ok() && failover->has_value()) former_members_ = (*failover)->others;
+  const bool is_restored = IsRestored(parts_.host->peer_client()->IdentityFor(0));
+  if ((has_failed_over_ || config_.standby || is_restored) && !server_->is_learner()) {
+    DialFormerVoters();
+  }
 }
 
 void LeftoverWatch::Report(base::Conditions* out) const {
   const std::string& other_data = directory_.other_data;
   if (!other_data.empty()) out->push_back({base::ConditionKind::kOtherData, other_data});
-  const auto other = std::ranges::find_if(watched_peers_, [](const SurveyedPeer& peer) {
-    return peer.kind == SurveyedPeer::Kind::kOtherCluster && !peer.members.empty();
-  });
-  if (other == watched_peers_.end()) return;
-  out->push_back({base::ConditionKind::kOtherCluster,
-                  absl::StrCat(other->name, " is of cluster ", base::LogId(other->cluster_id))});
 }
 
 void LeftoverWatch::WatchOtherData() {
@@ -59,33 +52,19 @@ void LeftoverWatch::WatchOtherData() {
       });
 }
 
-void LeftoverWatch::WatchPeers() {
-  if (server_->stopped()) return;
-  if (!IsOnlyVoter(server_->cluster())) return OnSurvey({});
-  SurveyPeers(*parts_.host->peer_client(), PeersToSurvey(config_, {}), config_.timeouts(),
-              /*asks_for_quorum=*/false,
-              lifetime_.Guard([this](Survey peers) { OnSurvey(std::move(peers)); }));
-}
-
-void LeftoverWatch::OnSurvey(Survey peers) {
-  if (server_->stopped()) return;
-  parts_.server.strand->PostAfter(kLeftoverInterval, [this] { WatchPeers(); });
-  const membership::Cluster& cluster = server_->cluster();
-  watched_peers_ = IsOnlyVoter(cluster) ? std::move(peers) : Survey();
-  if (!config_.IsAuto() || watched_peers_.empty()) return;
-  LogFacts alone;
-  alone.voters = {cluster.local_member_id()};
-  alone.own_urls = cluster.member(cluster.local_member_id())->peer_urls;
-  for (const uint64_t id : cluster.Learners())
-    alone.others.push_back(cluster.member(id)->peer_urls);
-  for (const uint64_t id : cluster.removed_ids()) alone.removed_ids.insert(id);
-  alone.has_writes =
-      parts_.host->peer_client()->IdentityFor(0).data != membership::DataStatus::kUnused;
-  const absl::Status leftover =
-      CheckNotLeftOver(config_, alone, watched_peers_, directory_.failover.has_value());
-  if (leftover.ok()) return;
-  parts_.history->leftover = watched_peers_;
-  server_->Fail(RestartError(leftover.message()));
+// Only a failover has recorded who the former members were. A member that was restored alone has
+// just its flags, so its peer reports two clusters, and does not yield.
+std::optional<membership::PeerIdentity> LeftoverWatch::IdentityFor(
+    const membership::Member& listed) const {
+  membership::PeerIdentity own = parts_.host->peer_client()->IdentityFor(0);
+  own.to_name_tag = membership::NameTag(listed.name);
+  const auto is_it = [&listed](const auto& urls) { return listed.HasAnyOf(urls); };
+  if (std::ranges::any_of(former_members_, is_it)) {
+    own.to_published = membership::Published::kYes;
+    return own;
+  }
+  if (IsRestored(own) && server_->cluster().Voters().size() == 1) return own;
+  return std::nullopt;
 }
 
 void LeftoverWatch::DialFormerVoters() {
@@ -97,8 +76,14 @@ void LeftoverWatch::DialFormerVoters() {
     };
     if (std::ranges::any_of(members, is_it)) continue;
     PeerRequest question{"GET", kIdentityPath, {}, {}, {}};
-    question.headers = {
-        {membership::kClusterIdHeader, base::LogId(server_->identity().cluster_id)}};
+    if (has_failed_over_ || config_.standby) {
+      question.headers.emplace_back(membership::kClusterIdHeader,
+                                    base::LogId(server_->identity().cluster_id));
+    }
+    if (const auto identity = IdentityFor(listed)) {
+      question.headers.emplace_back(membership::kPeerIdentityHeader, EncodePeerIdentity(*identity));
+    }
+    if (question.headers.empty()) continue;
     parts_.host->peer_client()->Ask(listed.peer_urls, std::move(question),
                                     config_.timeouts().QuestionAtStart(), [](const auto&) {});
   }

@@ -2,18 +2,16 @@
 
 // Guards a running member against what an earlier installation or cluster has left:
 // - It reports a second data directory in or above the member's own.
-// - It notices if the member is the only voter while its peers run in another cluster.
-// - After a failover, it keeps the former voters from founding a new cluster.
+// - After a failover or a restore, it tells the former voters of this cluster.
 //
 // Confined to the loop.
 
+#include <optional>
 #include <utility>
 
 #include "server/base/condition.h"
-#include "server/base/lifetime.h"
 #include "server/config/config.h"
 #include "server/datadir/directory_state.h"
-#include "server/lifecycle/peer_survey.h"
 #include "server/lifecycle/run_parts.h"
 
 namespace etcdd::server {
@@ -34,21 +32,19 @@ class LeftoverWatch {
  private:
   // Repeats itself until the second data directory is gone.
   void WatchOtherData();
-  // Polls the peers of --initial-cluster while this member is the only voter. With `auto`, it ends
-  // the run if CheckNotLeftOver (start_decision.h) fails.
-  void WatchPeers();
-  void OnSurvey(Survey peers);
   // Keeps contacting the peers of --initial-cluster that are no longer members. Their own lists may
   // lack this member. If they return with empty disks, only these requests tell them not to found
-  // a cluster.
+  // a cluster, or not to serve one that they have created.
   void DialFormerVoters();
+  // The identity header for such a peer; nullopt: this member's history is no news to it.
+  std::optional<membership::PeerIdentity> IdentityFor(const membership::Member& listed) const;
 
   const Config& config_;
   const RunParts& parts_;
   LocalMember* const server_;
   DirectoryState directory_;
-  Survey watched_peers_;  // empty unless this member is the only voter
-  base::Lifetime lifetime_;
+  bool has_failed_over_ = false;
+  PeerUrls former_members_;  // that its last failover has removed
 };
 
 }  // namespace etcdd::server

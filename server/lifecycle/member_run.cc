@@ -70,9 +70,11 @@ absl::Status MemberRun::MakeServer(OpenedMember member) {
 
 void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
   leftovers_.emplace(&config_, &parts_, server_.get(), start_.directory());
+  meetings_.emplace(&config_, &parts_, server_.get());
   promotion_.emplace(Promotion::Parts{&config_, &parts_, server_.get(), &server_->members(),
                                       &server_->overview(), &damage_});
   server_->Start([this, on_ready = std::move(on_ready)]() mutable {
+    if (!meetings_->MayServe()) return;
     // Without a bump, it is the server that applies the WAL.
     if (const auto& failover = start_.directory().failover;
         failover && failover->last_revision == 0) {
@@ -82,6 +84,7 @@ void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
     RecordOwner();
     on_ready();
     leftovers_->Start();
+    meetings_->WatchListedPeers();
     promotion_->Start();
   });
 }
@@ -95,12 +98,14 @@ void MemberRun::Report(base::Conditions* out) const {
   if (promotion_.has_value()) promotion_->Report(out);
   if (config_.force_new_cluster) out->push_back({base::ConditionKind::kForceFlagSet, ""});
   if (leftovers_.has_value()) leftovers_->Report(out);
+  if (meetings_.has_value()) meetings_->Report(out);
 }
 
 void MemberRun::Close() {
   if (std::exchange(is_removed_, false)) RecordRemoval();
   promotion_.reset();
   leftovers_.reset();
+  meetings_.reset();
   server_.reset();
 }
 

@@ -23,6 +23,7 @@
 #include "server/datadir/damage_note.h"
 #include "server/lifecycle/damage_report.h"
 #include "server/lifecycle/leftover_watch.h"
+#include "server/lifecycle/meeting_watch.h"
 #include "server/lifecycle/member_start.h"
 #include "server/lifecycle/promotion.h"
 #include "server/lifecycle/run_parts.h"
@@ -87,6 +88,7 @@ class MemberRun {
   // From Start to Close.
   std::optional<Promotion> promotion_;
   std::optional<LeftoverWatch> leftovers_;
+  std::optional<MeetingWatch> meetings_;
 };
 
 }  // namespace etcdd::server

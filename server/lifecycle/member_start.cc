@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -24,6 +25,7 @@
 #include "server/lifecycle/repair/old_files.h"
 #include "server/lifecycle/repair/twin_check.h"
 #include "server/lifecycle/start_survey.h"
+#include "server/membership/cluster.h"
 #include "server/start/cluster_release.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
@@ -44,6 +46,13 @@ absl::Status ReadAllRecords(const mvcc::View& view) {
         view.Scan(bucket, "", "", [](std::string_view, std::string_view) { return true; }));
   }
   return absl::OkStatus();
+}
+
+// Empty: the database has no name for the member.
+std::string StoredName(const mvcc::View& view, uint64_t member_id) {
+  membership::Cluster cluster(0, 0);
+  if (!cluster.Restore(view).ok() || cluster.member(member_id) == nullptr) return "";
+  return cluster.member(member_id)->name;
 }
 
 // Saves the release and the bootstrap id of the cluster, which the member needs after a crash.
@@ -199,11 +208,15 @@ absl::Status MemberStart::Act(const StartStep& step) {
       ETCDD_CHECK(lock_ != nullptr && !facts_.directory.members.has_writes);
       ETCDD_RETURN_IF_ERROR(CheckInitialCluster(config_));
       ETCDD_RETURN_IF_ERROR(SetAsideUnusedCluster(fs_, dir_));
+      history_.yielded.reset();
       return ReadFiles();
     case kAskPeers:
       return AskPeers();
     case kWait:
       return WaitForPeers(step.reason);
+    case kYield:
+      facts_.directory.yielded = step.mark;
+      return WriteYieldMark(fs_, dir_, step.mark);
     case kIgnoreForce:
       return IgnoreForceFlag(step.reason);
     case kPlanFailover:
@@ -235,11 +248,13 @@ absl::Status MemberStart::Act(const StartStep& step) {
 
 absl::Status MemberStart::ReadFiles() {
   ETCDD_ASSIGN_OR_RETURN(facts_.directory, ReadDirectory(fs_, config_, lock_ != nullptr));
+  if (lock_ != nullptr && history_.yielded) facts_.directory.yielded = history_.yielded;
   if (lock_ != nullptr && history_.leftover.has_value()) {
     was_serving_ = true;
     facts_.peers = std::exchange(history_.leftover, std::nullopt);
     // The owner's file may still say that the member is not alone.
     facts_.directory.members = ReadLogFacts(fs_, dir_).value_or(LogFacts());
+    ReadRevisionToShow();
   }
   return absl::OkStatus();
 }
@@ -320,9 +335,17 @@ absl::Status MemberStart::DropUnusedLog() {
 }
 
 absl::Status MemberStart::AskPeers() {
-  ETCDD_ASSIGN_OR_RETURN(
-      facts_.peers, SurveyAtStart(host_, config_, facts_.directory, facts_.peers, was_serving_));
+  ETCDD_ASSIGN_OR_RETURN(facts_.peers, SurveyAtStart(host_, config_, facts_, was_serving_));
+  ReadRevisionToShow();
   return absl::OkStatus();
+}
+
+void MemberStart::ReadRevisionToShow() {
+  if (facts_.stored_revision != 0 || storage_.backend() != nullptr ||
+      !MeetListedPeers(config_, OnlyVoterOf(facts_), *facts_.peers).has_value()) {
+    return;
+  }
+  std::tie(facts_.stored_revision, facts_.stored_index) = storage_.StoredProgress();
 }
 
 absl::Status MemberStart::WaitForPeers(const absl::Status& reason) {
@@ -332,6 +355,8 @@ absl::Status MemberStart::WaitForPeers(const absl::Status& reason) {
     ETCDD_RETURN_IF_ERROR(AnnounceFailover(host_, config_, *given_up,
                                            membership::Activity::kWaitsWithData, reason.message()));
   } else {
+    if (facts_.directory.yielded)
+      ETCDD_RETURN_IF_ERROR(AnnounceYielded(host_, config_, facts_.directory));
     host_.RefuseWith(membership::Activity::kWaitsWithData,
                      absl::StrCat(kWaitsWithData, reason.message()));
   }
@@ -339,7 +364,7 @@ absl::Status MemberStart::WaitForPeers(const absl::Status& reason) {
     ETCDD_LOG(kWarn, "this member waits, and does not serve its data", {base::LogField(reason)});
   }
   if (!host_.Wait(joining::kRetryInterval)) return absl::CancelledError("asked to stop");
-  return given_up.has_value() ? absl::OkStatus() : AskPeers();
+  return given_up || facts_.directory.yielded ? absl::OkStatus() : AskPeers();
 }
 
 absl::Status MemberStart::ListenForClients() {
@@ -377,10 +402,13 @@ absl::Status MemberStart::CheckNoTwin() {
   // The member that these files belong to may be down now, and come back beside its copy.
   for (const membership::Member& other : OtherMembers(config_)) {
     if (!config_.IsAuto() || !other.HasAnyOf(self.peer_urls)) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat(config_.data_dir, " holds the files of ", other.name, ", not of ",
-                     config_.name, ". Mount the right disk. If this is a copy, ",
-                     Advice(Remedy::kJoinAgain, SetupOf(config_))));
+    // The machines have swapped their addresses.
+    if (StoredName(*storage_.backend()->NewView(), self.member_id) == config_.name) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        config_.data_dir, " holds the files of ", other.name, ", not of ", config_.name,
+        ". Mount the right disk, or if the machines have swapped their addresses, swap them back. "
+        "If this is a copy, ",
+        Advice(Remedy::kJoinAgain, SetupOf(config_))));
   }
   if (own != stored.urls.end() && stored.urls.size() == 1) self.peer_urls.clear();
   return server::CheckNoTwin(host_, config_, self);
@@ -539,8 +567,7 @@ absl::StatusOr<OpenedMember> MemberStart::OpenMember(Bootstrapped member) {
         CheckFormerClusterStopped(config_, member.member_id, InCluster(member.cluster_id, host_)));
   }
   ETCDD_ASSIGN_OR_RETURN(options.bootstrap_id,
-                         OpenBootstrapId(fs_, dir_, member, *storage_.backend()->NewView(),
-                                         /*forced=*/false, *parts_.server.random));
+                         OpenBootstrapId(host_, dir_, member, *storage_.backend()->NewView()));
   ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, member.cluster_id, member.member_id));
   ETCDD_ASSIGN_OR_RETURN(options.joined_release,
                          ReleaseAtStart(host_, ListedConfig(), member,

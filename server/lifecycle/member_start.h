@@ -69,6 +69,8 @@ class MemberStart {
   absl::Status LockDataDir();
   absl::Status DropUnusedLog();
   absl::Status AskPeers();
+  // Only a member that will wait opens its database for this.
+  void ReadRevisionToShow();
   absl::Status WaitForPeers(const absl::Status& reason);
   absl::Status ListenForClients();
   absl::Status OpenStorage();

@@ -14,6 +14,7 @@ namespace etcdd::server {
 EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory) {
   EtcdServerOptions options;
   options.name = config.name;
+  options.token_tag = membership::TokenTag(config.initial_cluster_token);
   options.client_urls = UrlTexts(config.advertise_client_urls);
   options.tick_interval = absl::Milliseconds(config.heartbeat_interval_ms);
   options.election_ticks = config.ElectionTicks();

@@ -1,7 +1,6 @@
 #include "server/lifecycle/start_decision.h"
 
 #include <algorithm>
-#include <map>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
@@ -11,24 +10,41 @@
 namespace etcdd::server {
 namespace {
 
-absl::Status LeftOver(const Config& config, const std::string& evidence,
-                      const char* to_keep = "stop that cluster, and restart this member") {
-  return absl::FailedPreconditionError(absl::StrCat(
-      config.data_dir, " holds a cluster of one, but ", evidence, ". To join the others, ",
-      Advice(Remedy::kJoinAgain, SetupOf(config)), ". To serve this data instead, ", to_keep));
-}
-
 constexpr char kListOnlyItself[] = "list only this member in --initial-cluster";
 
-bool HasOtherUrls(const Config& config, const LogFacts& own) {
-  return !std::ranges::is_permutation(own.own_urls, UrlTexts(config.initial_advertise_peer_urls));
+// Clients of the side that is given up have seen revisions that the other side uses too.
+std::string WhatItHolds(const Config& config, const YieldMark& facts) {
+  std::string text = absl::StrCat(config.data_dir, " holds ", facts.evidence);
+  if (!facts.has_writes) return text;
+  return absl::StrCat(text, "; its files keep the writes that it has acknowledged, and after ",
+                      "either remedy you must ", kRestartClients);
 }
 
-// Whether a cluster of one must give way to the peer's, which has another past.
-bool MustGiveWay(const LogFacts& own, const SurveyedPeer& peer) {
-  const OwnData data{{.has_writes = own.has_writes}, own.member_id, {}};
-  return peer.kind == SurveyedPeer::Kind::kOtherCluster &&
-         CompareWithOwn(peer, data) != membership::DataOrder::kOlder;
+StartStep WaitAsLeftOver(const Config& config, const std::string& holds, const char* to_keep) {
+  return {StartAction::kWait,
+          absl::FailedPreconditionError(absl::StrCat(holds, ". To join the others, ",
+                                                     Advice(Remedy::kJoinAgain, SetupOf(config)),
+                                                     ". To serve this data instead, ", to_keep))};
+}
+
+StartStep WaitForOtherUrls(const Config& config, const char* more) {
+  return WaitAsLeftOver(
+      config,
+      absl::StrCat(config.data_dir, " holds a cluster of one, but that has other peer URLs", more),
+      kListOnlyItself);
+}
+
+StartStep WaitAsYielded(const Config& config, const YieldMark& mark) {
+  Setup setup = SetupOf(config);
+  if (mark.listed_id != 0) setup.listed_id = mark.listed_id;
+  setup.mark = YieldMarkPath(DataDir(config.data_dir));
+  return {StartAction::kWait,
+          absl::FailedPreconditionError(absl::StrCat(
+              WhatItHolds(config, mark), ". If its disk is not mounted, stop it and mount the disk",
+              ". To join the others, ", Advice(Remedy::kJoinAgain, setup),
+              "; if they have no quorum, first see ", kPageOnQuorumLoss,
+              ". To serve this data instead, stop that cluster for good, ",
+              Advice(Remedy::kDeleteMark, setup)))};
 }
 
 // nullopt: it is a locked directory of etcdd.
@@ -44,47 +60,34 @@ std::optional<StartStep> DecideLayout(const DirectoryState& dir) {
   return std::nullopt;
 }
 
-// For a cluster of one whose settings list others. nullopt: it may serve.
-std::optional<StartStep> DecideBesideRival(const Config& config, const StartFacts& facts) {
-  if (!facts.peers.has_value()) return StartStep{StartAction::kAskPeers};
-  for (const SurveyedPeer& peer : *facts.peers) {
-    if (!IsRivalHistory(facts.directory, peer)) continue;
-    return StartStep{StartAction::kWait,
-                     LeftOver(config, peer.Label() + " has gone on from the same past without it")};
-  }
-  return std::nullopt;
+bool RanAlone(const Config& config, const StartFacts& facts) {
+  return config.IsAuto() && facts.directory.members.HasAlwaysBeenAlone() && !facts.obeys_force_flag;
 }
 
-// For a cluster of one whose settings have `auto` and list others. nullopt: it may serve.
-std::optional<StartStep> DecideClusterOfOne(const Config& config, const StartFacts& facts) {
+// For the only voter, whose settings list others. nullopt: it may serve.
+std::optional<StartStep> DecideOnlyVoter(const Config& config, const StartFacts& facts) {
   using enum StartAction;
   const DirectoryState& dir = facts.directory;
-  const bool ran_alone = dir.members.HasAlwaysBeenAlone() && !facts.obeys_force_flag;
-  // An archive with its timeline would keep the empty members from founding a cluster.
-  if (ran_alone && !dir.members.has_writes && !dir.has_archive) return StartStep{kSetAsideUnused};
   if (!facts.peers.has_value()) return StartStep{kAskPeers};
-  const absl::Status leftover =
-      CheckNotLeftOver(config, dir.members, *facts.peers, facts.obeys_force_flag);
-  if (!leftover.ok()) return StartStep{kWait, leftover};
-  if (auto step = DecideBesideRival(config, facts)) return step;
-  if (!ran_alone) return std::nullopt;
-  if (HasOtherUrls(config, dir.members)) {
-    return StartStep{kWait, LeftOver(config, "that has other peer URLs", kListOnlyItself)};
+  const bool has_other_urls = config.IsAuto() && HasOtherUrls(config, dir.members);
+  if (has_other_urls && config.backup.restores_if_empty && !facts.obeys_force_flag) {
+    return WaitForOtherUrls(config, ", and a restore is requested");
   }
-  for (const SurveyedPeer& peer : *facts.peers) {
-    if (peer.is_undecided) {
-      return StartStep{kWait, absl::FailedPreconditionError(absl::StrCat(
-                                  config.data_dir, " holds a cluster of one, and a process at ",
-                                  peer.urls.front(),
-                                  " does not say whether it holds another. Resume or stop that "
-                                  "process, or list only this "
-                                  "member in --initial-cluster"))};
-    }
-    if (MustGiveWay(dir.members, peer) && peer.activity == membership::Activity::kWaitsWithData) {
-      return StartStep{kWait, LeftOver(config, peer.Label() + " holds another one")};
-    }
+  if (const auto met = MeetListedPeers(config, OnlyVoterOf(facts), *facts.peers)) {
+    if (met->verdict == membership::Verdict::kYield) return StartStep{kYield, {}, met->facts};
+    return WaitAsLeftOver(config, WhatItHolds(config, met->facts),
+                          "stop that cluster, and restart this member");
   }
-  return std::nullopt;
+  if (!RanAlone(config, facts)) return std::nullopt;
+  if (has_other_urls) return WaitForOtherUrls(config, "");
+  const auto undecided = std::ranges::find_if(*facts.peers, &SurveyedPeer::is_undecided);
+  if (undecided == facts.peers->end()) return std::nullopt;
+  return StartStep{kWait, absl::FailedPreconditionError(absl::StrCat(
+                              config.data_dir, " holds a cluster of one, and a process at ",
+                              undecided->urls.front(),
+                              " does not say whether it holds another. Resume or stop that "
+                              "process, or ",
+                              kListOnlyItself))};
 }
 
 // nullopt: --force-new-cluster is not given, or the member obeys it.
@@ -163,10 +166,17 @@ std::optional<StartStep> DecideUnfinished(const Config& config, const StartFacts
 // nullopt: the data is not left over from another installation.
 std::optional<StartStep> DecideLeftover(const Config& config, const StartFacts& facts) {
   const DirectoryState& dir = facts.directory;
-  const bool is_alone = dir.log == DirectoryState::Log::kPresent && dir.HasOneVoter();
-  if (!is_alone || config.initial_cluster.size() <= 1) return std::nullopt;
-  if (config.IsAuto()) return DecideClusterOfOne(config, facts);
-  return facts.obeys_force_flag ? std::nullopt : DecideBesideRival(config, facts);
+  const bool lacks_listed_members = dir.log == DirectoryState::Log::kPresent && dir.HasOneVoter() &&
+                                    config.initial_cluster.size() > 1;
+  // An archive with its timeline would keep the empty members from founding a cluster.
+  if (lacks_listed_members && RanAlone(config, facts) && !dir.members.has_writes &&
+      !dir.has_archive) {
+    return StartStep{StartAction::kSetAsideUnused};
+  }
+  if (dir.yielded) return WaitAsYielded(config, *dir.yielded);
+  if (!lacks_listed_members) return std::nullopt;
+  // etcd's --force-new-cluster asks nobody.
+  return !config.IsAuto() && facts.obeys_force_flag ? std::nullopt : DecideOnlyVoter(config, facts);
 }
 
 StartStep DecideByLog(const Config& config, const StartFacts& facts, bool has_applied) {
@@ -200,9 +210,20 @@ bool SeeksCluster(const Config& config, const DirectoryState& dir) {
   return config.IsAuto() || dir.note == DirectoryState::Note::kRejoins;
 }
 
-bool IsRivalHistory(const DirectoryState& dir, const SurveyedPeer& peer) {
-  const OwnData own{{dir.history.known() ? dir.history.value : 0}, dir.members.member_id, {}};
-  return GoesOnWithout(own, peer) && std::ranges::count(dir.members.others, peer.urls) == 0;
+OnlyVoter OnlyVoterOf(const StartFacts& facts) {
+  const DirectoryState& dir = facts.directory;
+  const uint64_t last_index = dir.members.last_index;
+  membership::MeetingSide side{
+      .history = dir.history,
+      .revision = facts.stored_revision,
+      .unapplied_entries = last_index - std::min(last_index, facts.stored_index),
+      .has_served = !dir.is_unserved_restore,
+      .has_writes = dir.members.has_writes};
+  // Restored files get their bootstrap id when the server starts.
+  if (dir.is_unserved_restore && !dir.history.known()) {
+    side.history.origin = membership::Origin::kRestored;
+  }
+  return {dir.members, side};
 }
 
 StartStep DecideStart(const Config& config, const StartFacts& facts) {
@@ -212,39 +233,6 @@ StartStep DecideStart(const Config& config, const StartFacts& facts) {
   if (auto step = DecideForceFlag(config, facts)) return *step;
   if (!facts.has_applied.has_value()) return {StartAction::kOpenDatabase};
   return DecideByLog(config, facts, *facts.has_applied);
-}
-
-absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const Survey& peers,
-                              bool is_forced) {
-  const std::vector<std::string> urls = UrlTexts(config.initial_advertise_peer_urls);
-  const bool has_other_settings = HasOtherUrls(config, own);
-  if (has_other_settings && config.backup.restores_if_empty && !is_forced) {
-    return LeftOver(config, "that has other peer URLs, and a restore is requested",
-                    kListOnlyItself);
-  }
-  std::map<uint64_t, int> witnesses;  // by cluster
-  for (const SurveyedPeer& peer : peers) {
-    const auto is_this = [&](const membership::Member& one) { return one.HasAnyOf(urls); };
-    const auto is_peer = [&](const membership::Member& one) {
-      return one.name == peer.name && !one.client_urls.empty();
-    };
-    if (peer.kind != SurveyedPeer::Kind::kOtherCluster ||
-        std::ranges::none_of(peer.members, is_peer)) {
-      continue;
-    }
-    if (own.HasAlwaysBeenAlone() && peer.members.size() == 1 &&
-        peer.members[0].HasAnyOf(peer.urls)) {
-      if (!MustGiveWay(own, peer)) continue;
-      return LeftOver(config, peer.Label() + " holds another one");
-    }
-    const bool lists_this = std::ranges::any_of(peer.members, is_this);
-    if (!lists_this && !has_other_settings) continue;
-    // One address may lead to a stranger, so it needs a second sign.
-    const int needed = lists_this && (has_other_settings || peers.size() == 1) ? 1 : 2;
-    if (++witnesses[peer.cluster_id] < needed) continue;
-    return LeftOver(config, "its peers form cluster " + base::LogId(peer.cluster_id));
-  }
-  return absl::OkStatus();
 }
 
 }  // namespace etcdd::server

@@ -13,7 +13,8 @@
 #include "absl/status/status.h"
 #include "server/config/config.h"
 #include "server/datadir/directory_state.h"
-#include "server/lifecycle/peer_survey.h"
+#include "server/lifecycle/listed_peers.h"
+#include "server/start/surveyed_peer.h"
 
 namespace etcdd::server {
 
@@ -32,6 +33,9 @@ struct StartFacts {
   // --force-new-cluster is given, this is the process's first run, and no step has ignored it.
   bool obeys_force_flag = false;
   std::optional<Survey> peers;
+  // The database's revision and its last entry, for messages. Read only beside another history.
+  int64_t stored_revision = 0;
+  uint64_t stored_index = 0;
   // What PlanFailover says. OK: the member may fail over.
   std::optional<absl::Status> failover_refusal;
   // Whether the database has applied an entry. Opening it changes its files, so this comes last.
@@ -61,7 +65,8 @@ enum class StartAction : uint8_t {
   kDropHalfFounded,  // deletes the files of an interrupted founding or restore
   kSetAsideUnused,
   kAskPeers,
-  kWait,  // waits, and asks the peers again
+  kWait,   // waits, and asks the peers again
+  kYield,  // writes StartStep::mark
   // The last step says who chooses the case.
   kJoinOrFound,  // joining::NextStep, by the peers and the archive
   kReady,        // ChooseCase
@@ -70,6 +75,7 @@ enum class StartAction : uint8_t {
 struct StartStep {
   StartAction action;
   absl::Status reason = {};  // the reason for kWait, kIgnoreForce, kRefuse and kResumeRepair
+  YieldMark mark = {};
 };
 
 StartStep DecideStart(const Config& config, const StartFacts& facts);
@@ -77,15 +83,7 @@ StartStep DecideStart(const Config& config, const StartFacts& facts);
 // Whether a member on these files looks for its cluster, and so may wait long.
 bool SeeksCluster(const Config& config, const DirectoryState& dir);
 
-// Whether the peer runs or starts a history that has left this member's and that will not stop it
-// by itself, because this member does not dial it.
-bool IsRivalHistory(const DirectoryState& dir, const SurveyedPeer& peer);
-
-// Checks whether the only voter of a cluster may serve although --initial-cluster lists other
-// members. Returns FailedPrecondition if its data seems left over from an earlier installation:
-// those members form another cluster, or the data has other peer URLs than the settings and
-// --backup-restore-if-empty is set.
-absl::Status CheckNotLeftOver(const Config& config, const LogFacts& own, const Survey& peers,
-                              bool is_forced);
+// What a start knows of a member that is the only voter.
+OnlyVoter OnlyVoterOf(const StartFacts& facts);
 
 }  // namespace etcdd::server

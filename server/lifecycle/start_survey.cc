@@ -3,21 +3,22 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/status_macros.h"
 #include "server/datadir/bootstrap_id_file.h"
-#include "server/lifecycle/start_decision.h"
 #include "server/membership/peer_members.h"
+#include "server/start/peer_survey.h"
 
 namespace etcdd::server {
 namespace {
 
 // A single member says what it has before it asks, so that one of two such members sees the other.
-void AnnounceOwnCluster(Host& host, const DirectoryState& dir,
-                        const std::optional<Survey>& earlier) {
+void AnnounceOwnCluster(Host& host, const OnlyVoter& own, const std::optional<Survey>& earlier) {
   membership::PeerIdentity self = host.peer_client()->IdentityFor(0);
-  self.raft_term = dir.members.raft_term;
-  if (!dir.members.has_writes) self.data = membership::DataStatus::kUnused;
+  self.bootstrap.origin = own.side.history.origin;
+  self.raft_term = own.log.raft_term;
+  if (own.side.unapplied_entries == 0) self.revision = own.side.revision;
+  if (!own.log.has_writes) self.data = membership::DataStatus::kUnused;
   for (const SurveyedPeer& peer : earlier.value_or(Survey())) {
     // That peer must be able to restart beside this member.
-    if (IsRivalHistory(dir, peer) && peer.has_quorum) self.data = membership::DataStatus::kYields;
+    if (IsRivalHistory(own, peer) && peer.has_quorum) self.data = membership::DataStatus::kYields;
   }
   host.peer_client()->Identify(self);
   if (earlier.has_value()) return;
@@ -36,13 +37,15 @@ bool HasStalled(Host& host, const SurveyedPeer& peer, absl::Duration timeout) {
 
 }  // namespace
 
-absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const DirectoryState& dir,
-                                     const std::optional<Survey>& earlier, bool was_serving) {
-  const LogFacts& log = dir.members;
+absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const StartFacts& facts,
+                                     bool was_serving) {
+  const OnlyVoter own = OnlyVoterOf(facts);
+  const LogFacts& log = own.log;
+  const std::optional<Survey>& earlier = facts.peers;
   ETCDD_RETURN_IF_ERROR(host.Listen(config));
   ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host, DataDir(config.data_dir, config.wal_dir),
                                          log.cluster_id, log.member_id));
-  if (log.others.empty()) AnnounceOwnCluster(host, dir, earlier);
+  if (log.others.empty()) AnnounceOwnCluster(host, own, earlier);
   const Survey before = earlier.value_or(PeersToSurvey(config, log.others));
   ETCDD_ASSIGN_OR_RETURN(Survey peers, AwaitSurvey(host, before, config.timeouts(),
                                                    /*asks_for_quorum=*/log.others.empty()));
@@ -51,11 +54,11 @@ absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const Dir
     SurveyedPeer& peer = peers[at];
     const SurveyedPeer& last = before[at];
     const bool is_silent = peer.kind == SurveyedPeer::Kind::kSilent;
-    if (IsRivalHistory(dir, last) && last.has_quorum) {
+    if (IsRivalHistory(own, last) && last.has_quorum) {
       if (is_silent || peer.bootstrap_id == last.bootstrap_id) peer = last;
     } else if (is_silent && last.kind == SurveyedPeer::Kind::kOtherCluster) {
       const bool is_stray =
-          last.members.size() <= 1 || last.data == membership::DataStatus::kUnused;
+          last.members.size() <= 1 || last.identity.data == membership::DataStatus::kUnused;
       if (!was_serving || !is_stray || host.ProbePort(peer.urls, timeout) != Host::Port::kClosed) {
         peer = last;
       }
@@ -64,6 +67,16 @@ absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const Dir
     }
   }
   return peers;
+}
+
+absl::Status AnnounceYielded(Host& host, const Config& config, const DirectoryState& dir) {
+  if (!dir.owner.has_value()) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host, DataDir(config.data_dir, config.wal_dir),
+                                         dir.owner->cluster_id, dir.owner->member_id));
+  membership::PeerIdentity self = host.peer_client()->IdentityFor(0);
+  self.data = membership::DataStatus::kYields;
+  host.peer_client()->Identify(self);
+  return absl::OkStatus();
 }
 
 }  // namespace etcdd::server

@@ -5,20 +5,23 @@
 //
 // Blocks. Returns Cancelled if the process is asked to stop.
 
-#include <optional>
-
 #include "absl/status/statusor.h"
 #include "server/config/config.h"
 #include "server/datadir/directory_state.h"
-#include "server/lifecycle/peer_survey.h"
+#include "server/lifecycle/start_decision.h"
 #include "server/start/host.h"
+#include "server/start/surveyed_peer.h"
 
 namespace etcdd::server {
 
-// A silent peer that reported another cluster in `earlier` keeps that answer: it may be restarting.
+// A silent peer that reported another cluster in `facts` keeps that answer: it may be restarting.
 // The answer is dropped only if this member `was_serving`, the peer's port is closed, and the peer
 // was alone or had no writes. An operator has then stopped a stray member.
-absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const DirectoryState& dir,
-                                     const std::optional<Survey>& earlier, bool was_serving);
+absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const StartFacts& facts,
+                                     bool was_serving);
+
+// Tells the peers whose data this member holds, and that it will not serve that data.
+// Requires: Host::Listen was called.
+absl::Status AnnounceYielded(Host& host, const Config& config, const DirectoryState& dir);
 
 }  // namespace etcdd::server

@@ -1,4 +1,6 @@
 #include "server/lifecycle/storage.h"
+#include "mvcc/store/record_facts.h"
+#include "server/start/bootstrap.h"
 
 #include <algorithm>
 #include <functional>
@@ -53,6 +55,15 @@ absl::Status MemberStorage::RepairVersionFile() const {
   ETCDD_RETURN_IF_ERROR(WriteVersionFile(fs_, dir_));
   ETCDD_LOG(kWarn, "repaired a damaged file", {{"path", dir_.VersionFile()}});
   return absl::OkStatus();
+}
+
+std::pair<int64_t, uint64_t> MemberStorage::StoredProgress() const {
+  const absl::StatusOr<BackendDir> current = CurrentBackendDir(fs_, dir_.SnapDir());
+  if (!current.ok() || !fs_.Exists(base::JoinPath(current->path, "CURRENT"))) return {};
+  const auto backend = parts_.open_backend(current->path);
+  if (!backend.ok()) return {};
+  return {mvcc::LastRevision(*(*backend)->NewView()).value_or(0),
+          ReadConsistentIndex(**backend).value_or(0)};
 }
 
 uint64_t MemberStorage::MeasureDisks() const {

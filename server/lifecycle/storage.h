@@ -11,6 +11,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -54,6 +55,9 @@ class MemberStorage {
   // Rewrites a lost or corrupt etcdd.version if the database opens, which proves its format.
   // Otherwise it leaves that file alone, and returns OK.
   absl::Status RepairVersionFile() const;
+  // The revision of the closed database, and the index of its last entry. Both are 0 if it cannot
+  // be read: Open reports that.
+  std::pair<int64_t, uint64_t> StoredProgress() const;
   // Removes what interrupted work left, opens the backend, and brings it to where the WAL's newest
   // snapshot is. Requires: the data directory is locked by this process.
   absl::Status Open();

@@ -34,6 +34,7 @@ namespace etcdd::server {
 
 struct EtcdServerOptions {
   std::string name;
+  uint64_t token_tag = 0;  // membership::TokenTag
   std::vector<std::string> client_urls;
   absl::Duration tick_interval = absl::Milliseconds(100);
   int election_ticks = 10;

@@ -57,6 +57,11 @@ void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) 
       self.log_term = own_.raft->node().EntryTerm(self.log_index).value_or(0);
       self.raft_term = raft_term();
       self.revision = store().revision();
+      self.name_tag = membership::NameTag(own_.options.name);
+      self.token_tag = own_.options.token_tag;
+      if (const membership::Member* listed = cluster().member(to)) {
+        self.to_name_tag = membership::NameTag(listed->name);
+      }
       if (ready() && self.revision == 1 && lessor().size() == 0 && auth().revision() <= 1) {
         self.data = membership::DataStatus::kUnused;
       }
@@ -292,7 +297,9 @@ SnapshotInstaller::Sink EtcdServer::OnImage(const raft::Message& message) {
 void EtcdServer::OnSnapshotSent(raft::NodeId id, bool ok) { own_.images->OnSent(id, ok); }
 
 void EtcdServer::OnUnreachable(raft::NodeId id) {
-  if (!own_.stopped) own_.raft->ReportUnreachable(id);
+  if (own_.stopped) return;
+  own_.raft->ReportUnreachable(id);
+  if (id == leader()) own_.members->OnLeaderUnreachable();
 }
 
 void EtcdServer::OnGone(raft::NodeId id) {

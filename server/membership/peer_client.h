@@ -81,8 +81,19 @@ class PeerClient {
     return own;
   }
 
+  // Who hears of connections with members of another history. It may not use the connection.
+  using MeetingSink = std::function<void(const membership::PeerIdentity& own,
+                                         const membership::PeerIdentity& other)>;
+  void OnOtherHistory(MeetingSink sink) { meetings_ = std::move(sink); }
+  // The transport calls this with the two identities of a request or an answer that it refuses.
+  void NoteRefused(const membership::PeerIdentity& own,
+                   const membership::PeerIdentity& other) const {
+    if (meetings_ && membership::IsOfOtherHistory(own, other)) meetings_(own, other);
+  }
+
  private:
   IdentitySource identity_;
+  MeetingSink meetings_;
 };
 
 }  // namespace etcdd::server

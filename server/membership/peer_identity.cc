@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "server/base/abseil.h"
+#include "server/base/crc32c.h"
 #include "server/base/log.h"
 
 namespace etcdd::membership {
@@ -13,9 +14,10 @@ namespace {
 
 using IdState = BootstrapId::State;
 // Every release sends these. Three more follow if the member tells its activity, and another three
-// if it seeks a cluster. A member that tells of its data sends all.
+// if it seeks a cluster. A member that tells of its data sends 18, and one that knows its origin
+// or tells its name sends all.
 constexpr size_t kCommonFields = 9;
-constexpr size_t kAllFields = 18;
+constexpr size_t kAllFields = 23;
 using IdentityFields = std::array<uint64_t, kCommonFields>;
 
 // Field 1001 with 16 bytes, which are hex digits.
@@ -76,6 +78,17 @@ absl::Status VerifyAddressee(uint64_t intended, uint64_t actual) {
 
 }  // namespace
 
+Origin OriginOf(const BootstrapId& id) {
+  if (id.origin != Origin::kUnknown || id.first_revision == 0) return id.origin;
+  return id.first_revision == 1 ? Origin::kCreatedEmpty : Origin::kRestored;
+}
+
+uint64_t NameTag(std::string_view name) {
+  return name.empty() ? 0 : uint64_t{base::Crc32c(0, name)} + 1;
+}
+
+uint64_t TokenTag(std::string_view token) { return (base::Crc32c(0, token) & UINT16_MAX) + 1; }
+
 BootstrapId CommonBootstrapId(const std::vector<BootstrapId>& told) {
   BootstrapId common{IdState::kMissing};
   for (const BootstrapId& id : told) {
@@ -103,7 +116,8 @@ std::string EncodePeerIdentity(const PeerIdentity& identity) {
                                  static_cast<uint64_t>(identity.bootstrap.upgraded)};
   std::string text;
   for (const uint64_t one : fields) absl::StrAppend(&text, text.empty() ? "" : " ", absl::Hex(one));
-  const bool tells_data = identity.raft_term != 0;
+  const bool tells_origin = identity.bootstrap.origin != Origin::kUnknown || identity.name_tag != 0;
+  const bool tells_data = identity.raft_term != 0 || tells_origin;
   if (identity.activity == Activity::kUntold && !tells_data) return text;
   absl::StrAppend(&text, " ", absl::Hex(static_cast<uint64_t>(identity.activity)), " ",
                   absl::Hex(identity.log_term), " ", absl::Hex(identity.log_index));
@@ -114,6 +128,12 @@ std::string EncodePeerIdentity(const PeerIdentity& identity) {
   if (!tells_data) return text;
   absl::StrAppend(&text, " ", absl::Hex(identity.raft_term), " ", absl::Hex(identity.revision), " ",
                   absl::Hex(static_cast<uint64_t>(identity.data)));
+  if (!tells_origin) return text;
+  for (const uint64_t one : {static_cast<uint64_t>(identity.bootstrap.origin),
+                             static_cast<uint64_t>(identity.bootstrap.began_at_seconds),
+                             identity.name_tag, identity.to_name_tag, identity.token_tag}) {
+    absl::StrAppend(&text, " ", absl::Hex(one));
+  }
   return text;
 }
 
@@ -126,18 +146,21 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
   }
   const auto [cluster, member, to, state, value, revision, published, to_published, upgraded,
               activity, log_term, log_index, directory_id, proof, consent, raft_term, last_revision,
-              data] = fields;
+              data, origin, began_at, name_tag, to_name_tag, token_tag] = fields;
   constexpr auto kPublishedMax = static_cast<uint64_t>(Published::kYes);
   if (count < kCommonFields || state > static_cast<uint64_t>(IdState::kKnown) ||
       published > kPublishedMax || to_published > kPublishedMax) {
     return std::nullopt;
   }
   const bool knows_consent = consent <= static_cast<uint64_t>(Consent::kWithoutIt);
+  const bool knows_origin = origin <= static_cast<uint64_t>(Origin::kForced);
   return PeerIdentity{
       cluster,
       member,
       to,
-      {static_cast<IdState>(state), value, revision, upgraded != 0},
+      {static_cast<IdState>(state), value, revision, upgraded != 0,
+       knows_origin ? static_cast<Origin>(origin) : Origin::kUnknown,
+       static_cast<int64_t>(began_at)},
       static_cast<Published>(published),
       static_cast<Published>(to_published),
       activity <= UINT8_MAX ? static_cast<Activity>(activity) : Activity::kUntold,
@@ -146,7 +169,10 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
       {directory_id, proof, knows_consent ? static_cast<Consent>(consent) : Consent::kNothing},
       raft_term,
       static_cast<int64_t>(last_revision),
-      data <= UINT8_MAX ? static_cast<DataStatus>(data) : DataStatus::kUntold};
+      data <= UINT8_MAX ? static_cast<DataStatus>(data) : DataStatus::kUntold,
+      name_tag,
+      to_name_tag,
+      token_tag};
 }
 
 PeerIdentity IdentityInHeaders(std::string_view identity_header, std::string_view cluster_header) {
@@ -189,6 +215,10 @@ bool SharesRemovals(const PeerIdentity& own, const PeerIdentity& other) {
   if (own.cluster_id != other.cluster_id) return false;
   if (!own.bootstrap.known() || !other.bootstrap.known()) return VerifyHistory(own, other).ok();
   return ((own.bootstrap.value ^ other.bootstrap.value) & kBootstrapLineageMask) == 0;
+}
+
+bool IsOfOtherHistory(const PeerIdentity& own, const PeerIdentity& other) {
+  return other.member_id != 0 && absl::IsFailedPrecondition(VerifyPeer(own, other));
 }
 
 absl::Status VerifyAnswer(const PeerIdentity& own, const PeerIdentity& other, int status) {

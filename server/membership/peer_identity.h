@@ -26,6 +26,16 @@ inline constexpr int kHttpRemoved = 410;
 // the forced member from a stranger, and stop.
 inline constexpr uint64_t kBootstrapLineageMask = 0xffffffff00000000;
 
+// How a history began. A member that joins takes the origin of its cluster. The numbers are sent
+// and stored.
+enum class Origin : uint8_t {
+  kUnknown = 0,  // under etcd, or etcdd 1.4 or older
+  kCreatedEmpty = 1,
+  kRestored = 2,
+  kFailedOver = 3,  // by `etcddutl failover`
+  kForced = 4,      // by --force-new-cluster
+};
+
 // What a member knows of its cluster's bootstrap id.
 struct BootstrapId {
   // The numbers are sent and stored.
@@ -43,10 +53,15 @@ struct BootstrapId {
   uint64_t first_revision = 0;
   // The member has no id, and its data comes from etcd or an older etcdd.
   bool upgraded = false;
+  Origin origin = Origin::kUnknown;
+  int64_t began_at_seconds = 0;  // Unix time, only to be shown; 0: not known
 
   bool known() const { return state == State::kKnown; }
   bool operator==(const BootstrapId&) const = default;
 };
+
+// The recorded origin, or else the one that the first revision shows.
+Origin OriginOf(const BootstrapId& id);
 
 // The id on which all of `told` that know one agree. State::kMissing if none does, or two differ.
 BootstrapId CommonBootstrapId(const std::vector<BootstrapId>& told);
@@ -109,9 +124,19 @@ struct PeerIdentity {
   uint64_t raft_term = 0;
   int64_t revision = 0;
   DataStatus data = DataStatus::kUntold;
+  // These tell a peer with another history from a stranger at its address (meeting.h). They are 0
+  // if the sender runs no raft, or lists no name for the addressee.
+  uint64_t name_tag = 0;
+  uint64_t to_name_tag = 0;
+  uint64_t token_tag = 0;
 
   bool operator==(const PeerIdentity&) const = default;
 };
+
+// A checksum of a member's name; 0 only for the empty name.
+uint64_t NameTag(std::string_view name);
+// A checksum of --initial-cluster-token, too short to reveal it; never 0.
+uint64_t TokenTag(std::string_view token);
 
 // The value of kPeerIdentityHeader. The parser ignores fields that a later release appends.
 std::string EncodePeerIdentity(const PeerIdentity& identity);
@@ -129,6 +154,8 @@ std::optional<uint64_t> FoundingIdIn(std::string_view request);
 absl::Status VerifyPeer(const PeerIdentity& own, const PeerIdentity& other);
 // Whether the two may tell each other of a removal, whichever members they are.
 bool SharesRemovals(const PeerIdentity& own, const PeerIdentity& other);
+// Whether `other` names its member, and is of another cluster or history.
+bool IsOfOtherHistory(const PeerIdentity& own, const PeerIdentity& other);
 // VerifyPeer for an answer with this HTTP status.
 absl::Status VerifyAnswer(const PeerIdentity& own, const PeerIdentity& other, int status);
 

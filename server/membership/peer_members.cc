@@ -1,13 +1,6 @@
 #include "server/membership/peer_members.h"
 
-#include <algorithm>
-
 namespace etcdd::membership {
-
-const Member* PeerMembers::Find(uint64_t id) const {
-  const auto found = std::ranges::find(members, id, &Member::id);
-  return found == members.end() ? nullptr : &*found;
-}
 
 server::PeerRequest MembersQuestion(uint64_t cluster_id) {
   server::PeerRequest question{"GET", "/members", {}, {}, {}};
@@ -15,10 +8,17 @@ server::PeerRequest MembersQuestion(uint64_t cluster_id) {
   return question;
 }
 
-PeerMembers ParsePeerMembers(const absl::StatusOr<server::PeerReply>& reply) {
-  if (!reply.ok() || reply->status != 200) return {};
-  return {MemberIdFromText(reply->cluster_id),
-          MembersFromJson(reply->body).value_or(std::vector<Member>()), reply->sender.bootstrap};
+server::PeerRequest DowngradeQuestion(uint64_t cluster_id, uint64_t member_id) {
+  server::PeerRequest question{"GET", "/downgrade/enabled", {}, {}, {}};
+  question.cluster_id = cluster_id;
+  question.member_id = member_id;
+  return question;
+}
+
+std::optional<bool> ParseDowngrade(const absl::StatusOr<server::PeerReply>& reply) {
+  if (!reply.ok() || reply->status != 200) return std::nullopt;
+  if (reply->body != "true" && reply->body != "false") return std::nullopt;
+  return reply->body == "true";
 }
 
 }  // namespace etcdd::membership

@@ -1,28 +1,24 @@
 #pragma once
 
-// The question for a peer's member list, and the reading of its answer (peer-protocol.md).
+// The questions for a peer's member list and for its downgrade (peer-protocol.md).
+// server/start/peer_survey.h asks them.
 //
 // Values and pure functions.
 
 #include <cstdint>
-#include <vector>
+#include <optional>
 
 #include "absl/status/statusor.h"
-#include "server/membership/member.h"
 #include "server/membership/peer_client.h"
 
 namespace etcdd::membership {
 
-struct PeerMembers {
-  uint64_t cluster_id = 0;      // 0: no running member has answered
-  std::vector<Member> members;  // also empty if it has joined and received nothing yet
-  BootstrapId bootstrap_id;
-
-  const Member* Find(uint64_t id) const;  // may be null
-};
-
 // With `cluster_id` 0, a member of any cluster may answer.
 server::PeerRequest MembersQuestion(uint64_t cluster_id = 0);
-PeerMembers ParsePeerMembers(const absl::StatusOr<server::PeerReply>& reply);
+
+// A peer answers this only after a linearizable read. So one that answers has a quorum.
+server::PeerRequest DowngradeQuestion(uint64_t cluster_id, uint64_t member_id = 0);
+// Whether a downgrade is under way. nullopt: the peer has not told.
+std::optional<bool> ParseDowngrade(const absl::StatusOr<server::PeerReply>& reply);
 
 }  // namespace etcdd::membership

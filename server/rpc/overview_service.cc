@@ -3,6 +3,7 @@
 
 #include "proto/overview.pb.h"
 #include "server/health/condition_texts.h"
+#include "server/health/precedence.h"
 #include "server/member/status/overview.h"
 #include "server/rpc/services.h"
 
@@ -14,7 +15,10 @@ void TrimForClient(bool is_root, v1::OverviewResponse* overview) {
   for (v1::MemberOverview& member : *overview->mutable_members()) {
     if (!is_root) member.clear_error();
     if (!is_root) member.clear_peer_urls();
+    if (!is_root && member.has_setup()) member.mutable_setup()->clear_peer_urls();
     if (!member.has_vitals()) continue;
+    member.mutable_vitals()->clear_setup();
+    member.mutable_vitals()->clear_committed_entries();
     member.mutable_vitals()->clear_conditions();
     member.mutable_vitals()->clear_links();
     member.mutable_vitals()->clear_settings();
@@ -29,6 +33,7 @@ void TrimForClient(bool is_root, v1::OverviewResponse* overview) {
       if (text.name == condition.name()) condition.set_remedy(std::string(text.remedy));
     }
   }
+  server::DeferRemedies(overview);
 }
 
 void ServeOverview(const RequestTo<OverviewParts>& request, const v1::OverviewRequest& asked) {

@@ -9,6 +9,8 @@ etcdd_library(
     force_new_cluster.cc
     join.cc
     peer_questions.cc
+    peer_survey.cc
+    surveyed_peer.cc
   HEADERS
     applied_revision.h
     archived_history.h
@@ -20,7 +22,9 @@ etcdd_library(
     host.h
     join.h
     peer_questions.h
+    peer_survey.h
     stop_reason.h
+    surveyed_peer.h
   DEPENDS
     absl::status
     absl::statusor

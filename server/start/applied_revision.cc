@@ -37,10 +37,9 @@ absl::Status CheckAppliedRevision(const mvcc::View& view, uint64_t index,
   const auto progress = mvcc::Progress::Decode(*record);
   if (!progress || progress->index != index) return absl::OkStatus();
   if (progress->revision != store.revision()) {
-    return absl::DataLossError(
-        absl::StrCat("the backend is damaged: its records end at revision ", store.revision(),
-                     ", and at index ", index, " of the log it had revision ", progress->revision,
-                     "; remove this member's data and add it again, or restore a backup"));
+    return absl::DataLossError(absl::StrCat(
+        "the backend is damaged: its records end at revision ", store.revision(), ", and at index ",
+        index, " of the log it had revision ", progress->revision, "; see docs/damage.md"));
   }
   ETCDD_ASSIGN_OR_RETURN(const auto stored, mvcc::StoredInventory(view));
   if (!stored) return absl::OkStatus();

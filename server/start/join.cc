@@ -1,6 +1,7 @@
 #include "server/start/join.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <utility>
 
@@ -20,7 +21,6 @@ namespace etcdd::server {
 namespace {
 
 using membership::Member;
-using membership::MembersQuestion;
 using membership::ParseVersion;
 using membership::PeerVersion;
 using membership::Release;
@@ -29,55 +29,38 @@ using membership::Version;
 // A member cannot join without the answers, and one of them takes a linearizable read.
 absl::Duration JoinTimeout(Timeouts timeouts) { return timeouts.QuestionWithRequests(1); }
 
-using RemoteCluster = membership::PeerMembers;
-
 // A forced or restored cluster may have the id of its origin.
 bool MayShareHistory(const membership::BootstrapId& a, const membership::BootstrapId& b) {
   return !a.known() || !b.known() || a.value == b.value;
 }
 
-// Every peer URL but this member's own, sorted.
-std::vector<std::string> OtherPeerUrls(const Config& config) {
-  std::vector<std::string> urls;
+// One peer for every peer URL but this member's own, sorted.
+Survey PeerAtEachUrl(const Config& config) {
+  Survey peers;
   for (const Member& member : OtherMembers(config)) {
-    urls.insert(urls.end(), member.peer_urls.begin(), member.peer_urls.end());
+    for (const std::string& url : member.peer_urls) peers.push_back({member.name, {url}});
   }
-  std::sort(urls.begin(), urls.end());
-  return urls;
+  std::ranges::sort(peers, {}, &SurveyedPeer::urls);
+  return peers;
 }
 
-absl::StatusOr<RemoteCluster> ReadMembers(const std::string& url, PeerAnswer reply) {
-  if (reply.ok() && reply->status != 200) {
-    reply = absl::UnavailableError(absl::StrCat(url, " answered with status ", reply->status));
-  }
-  if (!reply.ok()) {
-    ETCDD_LOG(kWarn, "failed to get cluster response",
-              {{"address", url + "/members"}, base::LogField(reply.status())});
-    return absl::UnavailableError(reply.status().message());
-  }
-  RemoteCluster cluster = membership::ParsePeerMembers(reply);
-  if (cluster.members.empty() || cluster.cluster_id == 0) {
+// OK if the peer has listed the members of its cluster.
+absl::Status CheckListed(const SurveyedPeer& peer) {
+  const std::string& url = peer.urls.front();
+  if (peer.cluster_id != 0) return absl::OkStatus();
+  if (peer.http_status == 200) {
     return absl::UnavailableError(absl::StrCat(url, " names no members of its cluster yet"));
   }
-  return cluster;
-}
-
-// A peer answers this only after a linearizable read. So one that answers does not lag.
-PeerRequest DowngradeQuestion(uint64_t cluster_id, uint64_t member_id = 0) {
-  PeerRequest question{"GET", "/downgrade/enabled", {}, {}, {}};
-  question.cluster_id = cluster_id;
-  question.member_id = member_id;
-  return question;
-}
-
-std::optional<bool> ReadDowngrade(const PeerAnswer& reply) {
-  if (!reply.ok() || reply->status != 200) return std::nullopt;
-  if (reply->body != "true" && reply->body != "false") return std::nullopt;
-  return reply->body == "true";
+  absl::Status failure = absl::UnavailableError(
+      peer.http_status == 0 ? peer.error
+                            : absl::StrCat(url, " answered with status ", peer.http_status));
+  ETCDD_LOG(kWarn, "failed to get cluster response",
+            {{"address", url + "/members"}, base::LogField(failure)});
+  return failure;
 }
 
 // Gives every listed member the id it has in the cluster. Returns this member's.
-absl::StatusOr<uint64_t> MatchMembers(const Config& config, const RemoteCluster& cluster,
+absl::StatusOr<uint64_t> MatchMembers(const Config& config, const SurveyedPeer& cluster,
                                       SameUrls same) {
   const std::string prefix =
       absl::StrCat("error validating peerURLs ", InitialClusterText(config.initial_cluster), ": ");
@@ -114,20 +97,20 @@ absl::StatusOr<uint64_t> MatchMembers(const Config& config, const RemoteCluster&
   return own;
 }
 
-absl::Status CheckLearners(const Config& config, const RemoteCluster& cluster) {
+absl::Status CheckLearners(const Config& config, const SurveyedPeer& cluster) {
   const auto learners =
       static_cast<uint64_t>(std::count_if(cluster.members.begin(), cluster.members.end(),
                                           [](const Member& member) { return member.is_learner; }));
   if (learners <= config.learners_max) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat("number of learners in the cluster (", learners,
-                                                    ") is above --max-learners (",
-                                                    config.learners_max, ")"));
+  return absl::FailedPreconditionError(
+      absl::StrCat("number of learners in the cluster (", learners, ") is above --max-learners (",
+                   config.learners_max, "). See ", kPageOnLearnerLimit));
 }
 
 // A member that was started before and has no log has forgotten what it acknowledged and voted for:
 // it may only come back under another id. Started members have published their client URLs. The
 // first words of the error are etcd's.
-absl::Status CheckNeverStarted(const Config& config, const RemoteCluster& cluster, uint64_t id) {
+absl::Status CheckNeverStarted(const Config& config, const SurveyedPeer& cluster, uint64_t id) {
   const auto found = std::find_if(cluster.members.begin(), cluster.members.end(),
                                   [id](const Member& member) { return member.id == id; });
   if (found == cluster.members.end() || found->client_urls.empty()) return absl::OkStatus();
@@ -142,22 +125,20 @@ absl::Status CheckNeverStarted(const Config& config, const RemoteCluster& cluste
 
 // What one peer's list of members means for a member that wants to join.
 struct Offer {
-  RemoteCluster cluster;
+  SurveyedPeer cluster;
   absl::StatusOr<uint64_t> own_id;  // or why it cannot join by this list
-  std::optional<bool> downgrading;  // known if the peer is up to date
 };
 
-Offer MakeOffer(const Config& config, RemoteCluster cluster, std::optional<bool> downgrading,
-                SameUrls same) {
+Offer MakeOffer(const Config& config, SurveyedPeer cluster, SameUrls same) {
   absl::StatusOr<uint64_t> id = MatchMembers(config, cluster, same);
   const absl::Status unused = id.ok() ? CheckNeverStarted(config, cluster, *id) : id.status();
   if (!unused.ok()) id = unused;
-  return {std::move(cluster), std::move(id), downgrading};
+  return {std::move(cluster), std::move(id)};
 }
 
 // Whether the cluster of this list has a majority only once this member has joined. Until then no
 // peer can show that it is up to date.
-bool WaitsForThisMember(const Config& config, const RemoteCluster& cluster, SameUrls same) {
+bool WaitsForThisMember(const Config& config, const SurveyedPeer& cluster, SameUrls same) {
   int voters = 0;
   int started = 0;
   for (const Member& member : cluster.members) {
@@ -165,7 +146,7 @@ bool WaitsForThisMember(const Config& config, const RemoteCluster& cluster, Same
     ++voters;
     if (!member.client_urls.empty()) ++started;
   }
-  return 2 * started <= voters && MakeOffer(config, cluster, std::nullopt, same).own_id.ok();
+  return 2 * started <= voters && MakeOffer(config, cluster, same).own_id.ok();
 }
 
 // Of peers that may all lag: their cluster has no majority without this member, or runs etcd 3.4.
@@ -199,14 +180,16 @@ class OfferSearch {
   absl::StatusOr<Offer> Run() {
     const Timeouts timeouts = config_.timeouts();
     for (const absl::Duration timeout : {timeouts.QuestionAtStart(), JoinTimeout(timeouts)}) {
-      timeout_ = timeout;
-      for (const std::string& url : OtherPeerUrls(config_)) AskForList(url);
+      const Surveyor surveyor(&questions_, timeout);
+      for (const SurveyedPeer& peer : PeerAtEachUrl(config_)) {
+        AskForList(surveyor, &asked_.emplace_back(peer));
+      }
       questions_.WaitUntil([this] { return accepted_.has_value(); });
       if (accepted_.has_value()) return *accepted_;
     }
     std::vector<Offer> offers = refusals_;
     for (const auto& [url, cluster] : unproved_) {
-      if (!HasRefused(cluster)) offers.push_back(MakeOffer(config_, cluster, std::nullopt, same_));
+      if (!HasRefused(cluster)) offers.push_back(MakeOffer(config_, cluster, same_));
     }
     if (!offers.empty()) return LikeliestOffer(config_, offers);
     return absl::UnavailableError(
@@ -214,43 +197,36 @@ class OfferSearch {
   }
 
  private:
-  void AskForList(const std::string& url) {
-    questions_.Ask({url}, MembersQuestion(), timeout_, [this, url](const PeerAnswer& answer) {
-      const absl::StatusOr<RemoteCluster> cluster = ReadMembers(url, answer);
-      if (!cluster.ok()) silence_ = cluster.status();
-      if (!cluster.ok() || HasRefused(*cluster)) return;
-      unproved_[url] = *cluster;
-      if (!WaitsForThisMember(config_, *cluster, same_)) return AskForProof(url);
-      if (IsOneOfTwoVoters(*cluster, url)) {
-        accepted_ = MakeOffer(config_, *cluster, std::nullopt, same_);
-      }
+  void AskForList(const Surveyor& surveyor, SurveyedPeer* peer) {
+    surveyor.AskMembers(peer, [this, surveyor, peer] {
+      const absl::Status listed = CheckListed(*peer);
+      if (!listed.ok()) silence_ = listed;
+      if (!listed.ok() || HasRefused(*peer)) return;
+      const std::string& url = peer->urls.front();
+      unproved_[url] = *peer;
+      if (!WaitsForThisMember(config_, *peer, same_)) return AskForCurrentList(surveyor, peer);
+      if (IsOneOfTwoVoters(*peer, url)) accepted_ = MakeOffer(config_, *peer, same_);
     });
   }
 
-  void AskForProof(const std::string& url) {
-    const auto take = [this, url](const PeerAnswer& answer) {
-      const std::optional<bool> downgrading = ReadDowngrade(answer);
-      if (downgrading.has_value()) AskForCurrentList(url, *downgrading);
-    };
-    questions_.Ask({url}, DowngradeQuestion(unproved_[url].cluster_id), timeout_, take);
+  void AskForCurrentList(const Surveyor& surveyor, SurveyedPeer* peer) {
+    surveyor.AskQuorum(peer, [this, surveyor, peer] {
+      if (peer->has_quorum) surveyor.AskMembers(peer, [this, peer] { TakeCurrentList(*peer); });
+    });
   }
 
-  void AskForCurrentList(const std::string& url, bool downgrading) {
-    const auto take = [this, url, downgrading](const PeerAnswer& answer) {
-      const absl::StatusOr<RemoteCluster> cluster = ReadMembers(url, answer);
-      if (!cluster.ok() || HasRefused(*cluster)) return;
-      Offer offer = MakeOffer(config_, *cluster, downgrading, same_);
-      if (offer.own_id.ok()) {
-        accepted_ = std::move(offer);
-      } else {
-        refusals_.push_back(std::move(offer));
-      }
-    };
-    questions_.Ask({url}, MembersQuestion(unproved_[url].cluster_id), timeout_, take);
+  void TakeCurrentList(const SurveyedPeer& peer) {
+    if (!CheckListed(peer).ok() || HasRefused(peer)) return;
+    Offer offer = MakeOffer(config_, peer, same_);
+    if (offer.own_id.ok()) {
+      accepted_ = std::move(offer);
+    } else {
+      refusals_.push_back(std::move(offer));
+    }
   }
 
   // Nothing is committed without such a peer, so no other one knows more.
-  static bool IsOneOfTwoVoters(const RemoteCluster& cluster, const std::string& url) {
+  static bool IsOneOfTwoVoters(const SurveyedPeer& cluster, const std::string& url) {
     const auto votes_at_url = [&url](const Member& member) {
       return !member.is_learner && !member.client_urls.empty() && member.HasAnyOf({url});
     };
@@ -258,20 +234,20 @@ class OfferSearch {
            std::ranges::any_of(cluster.members, votes_at_url);
   }
 
-  bool HasRefused(const RemoteCluster& cluster) const {
+  bool HasRefused(const SurveyedPeer& cluster) const {
     return std::ranges::any_of(refusals_, [&cluster](const Offer& refusal) {
       return refusal.cluster.cluster_id == cluster.cluster_id &&
-             MayShareHistory(refusal.cluster.bootstrap_id, cluster.bootstrap_id);
+             MayShareHistory(refusal.cluster.identity.bootstrap, cluster.identity.bootstrap);
     });
   }
 
   const Config& config_;
   const SameUrls same_;
   PeerQuestions questions_;
-  absl::Duration timeout_;  // of each question in this round
+  std::deque<SurveyedPeer> asked_;  // of all rounds
   std::optional<Offer> accepted_;
-  std::vector<Offer> refusals_;                    // of peers that are up to date
-  std::map<std::string, RemoteCluster> unproved_;  // by URL
+  std::vector<Offer> refusals_;                   // of peers that are up to date
+  std::map<std::string, SurveyedPeer> unproved_;  // by URL
   absl::Status silence_ = absl::UnavailableError("no peer URL to ask");
 };
 
@@ -299,7 +275,7 @@ void AskVersions(PeerScope peers, absl::Duration timeout, std::vector<OtherMembe
 
 // A silent member gets more time only if the join would fail without its answer: when nobody has
 // told the cluster's version, or when the cluster has members of etcd.
-std::vector<OtherMember> AskVersionsToJoin(const RemoteCluster& cluster, uint64_t own_id,
+std::vector<OtherMember> AskVersionsToJoin(const SurveyedPeer& cluster, uint64_t own_id,
                                            Timeouts timeouts, PeerNetwork& network) {
   std::vector<OtherMember> others;
   for (const Member& member : cluster.members) {
@@ -310,7 +286,9 @@ std::vector<OtherMember> AskVersionsToJoin(const RemoteCluster& cluster, uint64_
     bool knows_cluster_version = false;
     bool has_etcd = false;
     for (OtherMember& other : others) {
-      if (!MayShareHistory(cluster.bootstrap_id, other.identity.bootstrap)) other.version.reset();
+      if (!MayShareHistory(cluster.identity.bootstrap, other.identity.bootstrap)) {
+        other.version.reset();
+      }
       if (!other.version.has_value()) continue;
       knows_cluster_version |= other.version->cluster.has_value();
       has_etcd |= !other.version->is_etcdd;
@@ -321,9 +299,9 @@ std::vector<OtherMember> AskVersionsToJoin(const RemoteCluster& cluster, uint64_
 }
 
 // The peer that has made the offer may run an older release, or may have lost its id.
-membership::BootstrapId HistoryToJoin(const RemoteCluster& cluster,
+membership::BootstrapId HistoryToJoin(const SurveyedPeer& cluster,
                                       const std::vector<OtherMember>& others) {
-  if (cluster.bootstrap_id.known()) return cluster.bootstrap_id;
+  if (cluster.identity.bootstrap.known()) return cluster.identity.bootstrap;
   std::vector<membership::BootstrapId> told;
   for (const OtherMember& other : others) {
     if (other.version.has_value()) told.push_back(other.identity.bootstrap);
@@ -404,63 +382,46 @@ absl::Status CheckVersions(const std::vector<OtherMember>& others, bool downgrad
 
 }  // namespace
 
-std::vector<Member> OtherMembers(const Config& config) {
-  std::vector<Member> others;
-  for (const InitialMember& listed : config.initial_cluster) {
-    if (listed.name == config.name) continue;
-    Member member;
-    member.name = listed.name;
-    member.peer_urls = UrlTexts(listed.peer_urls);
-    others.push_back(std::move(member));
-  }
-  return others;
-}
-
 absl::Status CheckNotBootstrapped(const Config& config, PeerScope peers) {
   const uint64_t own = membership::MakeMemberId(UrlTexts(config.initial_advertise_peer_urls),
                                                 config.initial_cluster_token);
   // The first peer that lists this member decides. A peer that lags does not list a member that was
   // just added, nor does one of another cluster.
-  std::vector<std::vector<std::string>> urls;
-  for (const std::string& url : OtherPeerUrls(config)) urls.push_back({url});
-  const std::vector<PeerAnswer> answers =
-      AskEach(peers, urls, MembersQuestion(), config.timeouts().QuestionAtStart());
-  for (size_t at = 0; at < urls.size(); ++at) {
-    const auto cluster = ReadMembers(urls[at].front(), answers[at]);
-    if (cluster.ok() && std::ranges::count(cluster->members, own, &Member::id) > 0) {
-      return CheckNeverStarted(config, *cluster, own);
+  const absl::Duration timeout = config.timeouts().QuestionAtStart();
+  for (const SurveyedPeer& peer : AwaitMembers(peers, PeerAtEachUrl(config), timeout)) {
+    if (CheckListed(peer).ok() && peer.FindMember(own) != nullptr) {
+      return CheckNeverStarted(config, peer, own);
     }
   }
   return absl::OkStatus();
 }
 
 absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id, PeerScope peers) {
-  const absl::Duration timeout = config.timeouts().QuestionAtStart();
+  Survey former = PeerAtEachUrl(config);
   PeerQuestions questions(peers);
-  std::string running;  // the URL of a peer that has a quorum
-  for (const std::string& url : OtherPeerUrls(config)) {
-    const auto take_read = [&running, url](const PeerAnswer& answer) {
-      if (ReadDowngrade(answer).has_value()) running = url;
-    };
-    questions.Ask({url}, MembersQuestion(), timeout, [&, url, take_read](const PeerAnswer& answer) {
-      const auto cluster = ReadMembers(url, answer);
-      if (!cluster.ok() || CheckNeverStarted(config, *cluster, member_id).ok()) return;
-      questions.Ask({url}, DowngradeQuestion(cluster->cluster_id), timeout, take_read);
+  const Surveyor surveyor(&questions, config.timeouts().QuestionAtStart());
+  for (SurveyedPeer& peer : former) {
+    surveyor.AskMembers(&peer, [&] {
+      if (!CheckListed(peer).ok() || CheckNeverStarted(config, peer, member_id).ok()) return;
+      surveyor.AskQuorum(&peer, nullptr);
     });
   }
-  questions.WaitUntil([&running] { return !running.empty(); });
-  if (running.empty()) return absl::OkStatus();
+  questions.WaitUntil([&former] { return std::ranges::any_of(former, &SurveyedPeer::has_quorum); });
+  const auto running = std::ranges::find_if(former, &SurveyedPeer::has_quorum);
+  if (running == former.end()) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       config.data_dir, " was restored from a backup, salvaged or imported, and has not served ",
-      "yet, but ", running, " still runs the former cluster. To restore, stop all members, ",
-      "restore all, and then start them. To keep the data of the others, replace this member"));
+      "yet, but ", running->urls.front(),
+      " still runs the former cluster. To restore, stop all members, ",
+      "restore all, and then start them. To keep the data of the others, replace this member (",
+      kPageOnReplacing, ")"));
 }
 
 absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, PeerScope peers, SameUrls same) {
   const Timeouts timeouts = config.timeouts();
   ETCDD_ASSIGN_OR_RETURN(const Offer offer, OfferSearch(config, peers, same).Run());
   ETCDD_ASSIGN_OR_RETURN(const uint64_t own, offer.own_id);
-  const RemoteCluster* const cluster = &offer.cluster;
+  const SurveyedPeer* const cluster = &offer.cluster;
   ETCDD_RETURN_IF_ERROR(CheckLearners(config, *cluster));
   const std::vector<OtherMember> others =
       AskVersionsToJoin(*cluster, own, timeouts, *peers.network);
@@ -470,7 +431,7 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, PeerScope peers,
         "the members of this cluster run etcd 3.4. To join them is experimental, and needs "
         "--experimental-join-etcd-cluster");
   }
-  ETCDD_RETURN_IF_ERROR(CheckVersions(others, offer.downgrading.value_or(false)));
+  ETCDD_RETURN_IF_ERROR(CheckVersions(others, cluster->is_downgrading));
   JoinedCluster joined{cluster->cluster_id, own, cluster->members};
   joined.bootstrap_id = HistoryToJoin(*cluster, others);
   const bool beside_etcd = std::ranges::any_of(others, [](const OtherMember& other) {
@@ -507,9 +468,10 @@ std::optional<bool> AskDowngrade(const std::vector<Member>& members, Timeouts ti
   PeerQuestions questions(peers);
   std::optional<bool> enabled;
   for (const Member& member : members) {
-    questions.Ask(member.peer_urls, DowngradeQuestion(peers.cluster_id, member.id),
-                  JoinTimeout(timeouts),
-                  [&enabled](const PeerAnswer& answer) { enabled = ReadDowngrade(answer); });
+    questions.Ask(member.peer_urls, membership::DowngradeQuestion(peers.cluster_id, member.id),
+                  JoinTimeout(timeouts), [&enabled](const PeerAnswer& answer) {
+                    enabled = membership::ParseDowngrade(answer);
+                  });
   }
   questions.WaitUntil([&enabled] { return enabled.has_value(); });
   return enabled;

@@ -20,6 +20,7 @@
 #include "server/membership/peer_client.h"
 #include "server/start/bootstrap.h"
 #include "server/start/peer_questions.h"
+#include "server/start/peer_survey.h"
 
 namespace etcdd::server {
 
@@ -28,9 +29,6 @@ struct Config;
 // Whether two lists of URLs lead to the same places, once their names are resolved. In any order.
 using SameUrls =
     absl::FunctionRef<bool(const std::vector<std::string>& a, const std::vector<std::string>& b)>;
-
-// The members listed besides the local one, as config.initial_cluster has them.
-std::vector<membership::Member> OtherMembers(const Config& config);
 
 // State `new`: an error when one of the others knows this member, with client URLs, already.
 // Others that do not answer know nothing.

@@ -6,7 +6,12 @@ namespace etcdd::server {
 
 PeerAnswer PeerNetwork::Ask(std::vector<std::string> urls, PeerRequest request,
                             absl::Duration timeout) {
-  return AskEach(InAnyCluster(*this), {std::move(urls)}, request, timeout).front();
+  PeerAnswer result = absl::UnavailableError("the process is gone");
+  PeerQuestions questions(InAnyCluster(*this));
+  questions.Ask(std::move(urls), std::move(request), timeout,
+                [&result](const PeerAnswer& answer) { result = answer; });
+  questions.WaitForAll();
+  return result;
 }
 
 void PeerQuestions::Ask(std::vector<std::string> urls, PeerRequest request, absl::Duration timeout,
@@ -31,18 +36,6 @@ void PeerQuestions::WaitUntil(absl::FunctionRef<bool()> is_enough) {
 
 void PeerQuestions::WaitForAll() {
   WaitUntil([] { return false; });
-}
-
-std::vector<PeerAnswer> AskEach(PeerScope scope, const std::vector<std::vector<std::string>>& peers,
-                                const PeerRequest& request, absl::Duration timeout) {
-  std::vector<PeerAnswer> answers(peers.size(), absl::UnavailableError("the process is gone"));
-  PeerQuestions questions(scope);
-  for (size_t at = 0; at < peers.size(); ++at) {
-    questions.Ask(peers[at], request, timeout,
-                  [&answers, at](const PeerAnswer& answer) { answers[at] = answer; });
-  }
-  questions.WaitForAll();
-  return answers;
 }
 
 }  // namespace etcdd::server

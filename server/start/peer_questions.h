@@ -75,8 +75,4 @@ class PeerQuestions {
   size_t open_ = 0;
 };
 
-// Sends one request to all peers, each given by its URLs. The answers are in the order of `peers`.
-std::vector<PeerAnswer> AskEach(PeerScope scope, const std::vector<std::vector<std::string>>& peers,
-                                const PeerRequest& request, absl::Duration timeout);
-
 }  // namespace etcdd::server

@@ -30,6 +30,10 @@ struct Identity {
   const server::PeerClient* source = nullptr;
 
   membership::PeerIdentity For(raft::NodeId to) const;
+  void NoteRefused(const membership::PeerIdentity& own,
+                   const membership::PeerIdentity& other) const {
+    if (source != nullptr) source->NoteRefused(own, other);
+  }
 };
 
 // Who has sent these headers.

@@ -26,8 +26,13 @@ Peer::~Peer() {
   lifetime_.End();
 }
 
+void Peer::BecomePeer(std::vector<std::string> urls) {
+  role_ = Role::kPeer;
+  Update(std::move(urls));
+}
+
 void Peer::Start() {
-  if (stopped_ || std::exchange(started_, true) || role_ == Role::kRemote) return;
+  if (stopped_ || role_ == Role::kRemote || std::exchange(started_, true)) return;
   ETCDD_LOG(kInfo, "starting remote peer", {{"remote-peer-id", base::LogId(id_)}});
   message_reader_.Start();
   msgapp_reader_.Start();

@@ -36,6 +36,8 @@ class Peer final : private PeerHost {
   Peer(const Peer&) = delete;
   Peer& operator=(const Peer&) = delete;
 
+  // A remote becomes a peer, and keeps what it has not sent yet. Start follows.
+  void BecomePeer(std::vector<std::string> urls);
   // Begins to dial.
   void Start();
   // Ends all connections; nothing is delivered any more. The peer may then be destroyed, but not
@@ -76,7 +78,7 @@ class Peer final : private PeerHost {
 
   Context* const context_;
   const raft::NodeId id_;
-  const Role role_;
+  Role role_;
   const std::shared_ptr<const PeerMetrics::OfPeer> metrics_;
   std::vector<std::string> urls_;
   size_t picked_ = 0;  // index into urls_

@@ -54,6 +54,7 @@ class PeerCaller : private net::Http1AnswerHandler {
     const absl::Status verified = membership::VerifyAnswer(asked_as_, sender_, status);
     if (verified.ok() || (sender_.cluster_id == 0 && TakesAnonymous())) return OnVerified(headers);
     client_->Close();
+    context_->self.NoteRefused(asked_as_, sender_);
     const bool is_starting = status_ == 503 && sender_.cluster_id == 0;
     if (!is_starting) host_->OnWrongPeer(url_, sender_, verified);
     OnFailed(verified);

@@ -67,6 +67,7 @@ void PeerHttp::Serve(std::shared_ptr<net::Http1Exchange> exchange) {
     LogStranger(request, refusal->body.starts_with(kClusterMismatch));
   }
   if (!refusal && caller) refusal = VerifyCaller(own, *caller, request.remote);
+  if (refusal && caller) self.NoteRefused(own, *caller);
   if (refusal) return exchange->Respond(*std::move(refusal));
   if (path == kProbePath) return ServeProbe(*exchange);
   if (!of_raft) {

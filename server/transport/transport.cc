@@ -76,12 +76,18 @@ void Transport::Discard(std::unique_ptr<consensus::ImageSource> image) {
 void Transport::AddPeer(raft::NodeId id, std::vector<std::string> urls) {
   ETCDD_CHECK(id != context_.self.id);
   if (peers_.contains(id)) return;
-  Retire(&remotes_, id);
   ETCDD_LOG(kInfo, "added remote peer",
             {{"local-member-id", base::LogId(context_.self.id)},
              {"remote-peer-id", base::LogId(id)},
              {"remote-peer-urls", urls}});
-  auto peer = std::make_unique<Peer>(&context_, id, std::move(urls), Peer::Role::kPeer);
+  // A proposal may be on its way to the remote, and nobody would repeat it.
+  std::unique_ptr<Peer> peer;
+  if (auto remote = remotes_.extract(id)) {
+    peer = std::move(remote.mapped());
+    peer->BecomePeer(std::move(urls));
+  } else {
+    peer = std::make_unique<Peer>(&context_, id, std::move(urls), Peer::Role::kPeer);
+  }
   if (started()) peer->Start();
   peers_.emplace(id, std::move(peer));
 }

@@ -50,13 +50,20 @@ void DiagnosisChecker::Start(absl::Duration interval) {
     const absl::Duration timeout = member->server().options().timeouts().election;
     samples_[member->index()].push_back(
         {scheduler_->Now(), member->life(), kTimeoutsToDiagnose * timeout,
-         !member->paused() && !last.summary().empty() && last.conditions().empty()});
+         !member->paused() && !last.summary().empty() && last.conditions().empty(),
+         server::HasCondition(last, base::ConditionKind::kMembersDiverged)});
   }
   world_->PostAfter(interval, [this, interval] { Start(interval); });
 }
 
 std::vector<std::string> DiagnosisChecker::Check(const History& history, int64_t* judged) const {
   std::vector<std::string> texts;
+  for (const auto& [index, samples] : samples_) {
+    const auto found = std::ranges::find(samples, true, &Sample::says_members_diverged);
+    if (found == samples.end()) continue;
+    texts.push_back(absl::StrCat("members have diverged, says member ", index, " at ",
+                                 absl::FormatDuration(found->time)));
+  }
   std::map<int, const Operation*> first_failures;  // by member, since its last success
   for (const Operation& operation : history.operations) {
     const Operation*& first = first_failures[operation.member];

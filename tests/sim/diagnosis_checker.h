@@ -2,6 +2,7 @@
 
 // Judges the members' diagnosis (server/member/status/overview.h) in every seed: a member whose
 // requests keep failing must show a condition, and a cluster that is whole must show none.
+// No fault of these seeds makes members diverge, so none may say that.
 // diagnosis_scenarios_test.cc checks that the condition names the cause.
 //
 // Confined to the simulator's thread; runs on the world strand.
@@ -41,6 +42,7 @@ class DiagnosisChecker {
     uint64_t life = 0;
     absl::Duration limit;  // kTimeoutsToDiagnose
     bool says_all_is_well = false;
+    bool says_members_diverged = false;
   };
 
   const Scheduler* const scheduler_;

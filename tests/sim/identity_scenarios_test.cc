@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "server/datadir/member_log.h"
 #include "tests/sim/convergence.h"
 #include "tests/sim/scenario.h"
 
@@ -52,10 +53,20 @@ class IdentityScenario : public Scenario {
     })) << DescribeProgress(sim_->cluster());
   }
 
+  static uint64_t LastIndexOf(SimMember& stopped) {
+    return server::ReadLogFacts(stopped.disk(), server::DataDir(kDataDir))->last_index;
+  }
+
+  static void ExpectWaits(SimMember* one) {
+    EXPECT_TRUE(one->alive());
+    EXPECT_FALSE(one->running());
+  }
+
   // Members 0 and 1 found a second cluster on empty disks. Member 2 returns `delay` after they have
-  // elected a leader, and must get none of their entries.
+  // elected a leader, and must get none of their entries. It knows them, so they stop serving.
   void ExpectHistoriesStayApart(absl::Duration delay) {
     sim_->cluster().ForgetLeaders();
+    const uint64_t last_index = LastIndexOf(member(2));
     for (const int wiped : {0, 1}) {
       member(wiped).disk().PutFiles({kDataDir, {}, {}, {}});
       Restart(&member(wiped));
@@ -64,12 +75,12 @@ class IdentityScenario : public Scenario {
     RunFor(delay);
     Restart(&member(2));
     RunFor(absl::Seconds(10));
-    Grant(&member(0), 7, 600);
-    RunFor(absl::Seconds(5));
+    ExpectWaits(&member(0));
+    ExpectWaits(&member(1));
     ASSERT_TRUE(member(2).running());
     EXPECT_FALSE(member(2).ready());
     EXPECT_FALSE(member(2).server().has_leader());
-    EXPECT_TRUE(member(2).server().leases().List().empty());
+    EXPECT_LE(member(2).server().applied_index(), last_index);
     EXPECT_TRUE(sim_->failures().empty());
   }
 };
@@ -81,6 +92,35 @@ TEST_F(IdentityScenario, TwoEmptyDisksNeverMergeWithTheThird) {
     CrashAll();
     ExpectHistoriesStayApart(absl::Milliseconds(delay_ms));
   }
+}
+
+TEST_F(IdentityScenario, EmptyClusterThatHasYieldedWaitsAfterAPowerCutWithoutItsPeer) {
+  Start(3);
+  CrashAll();
+  ExpectHistoriesStayApart(absl::Seconds(3));
+  CrashAll(CrashKind::kPowerOff);
+  for (const int wiped : {0, 1}) Restart(&member(wiped));
+  RunFor(absl::Seconds(10));
+  ExpectWaits(&member(0));
+  ExpectWaits(&member(1));
+}
+
+TEST_F(IdentityScenario, OldDiskStopsNoClusterInWhichItsMemberHasServed) {
+  Start(3);
+  CrashAll();
+  const SimDisk::Files old = member(2).disk().CopyFiles(kDataDir);
+  sim_->cluster().ForgetLeaders();
+  for (SimMember* const one : sim_->cluster().Active())
+    one->disk().PutFiles({kDataDir, {}, {}, {}});
+  StartAll();
+  ASSERT_NO_FATAL_FAILURE(AwaitOneId());
+  RunFor(absl::Seconds(1));
+  CrashAll();
+  member(2).disk().PutFiles(old);
+  StartAll();
+  RunFor(absl::Seconds(10));
+  EXPECT_TRUE(member(0).ready() && member(1).ready());
+  EXPECT_TRUE(member(2).running() && !member(2).ready());
 }
 
 TEST_F(IdentityScenario, DataOfAnOlderReleaseDoesNotJoinASecondCluster) {

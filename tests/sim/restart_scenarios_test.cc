@@ -66,6 +66,26 @@ TEST_F(Scenario, RemovalIsReplayedFromTheLog) {
   Finish();
 }
 
+// The leader's heartbeats arrive before the member can answer, as when its list still has an old
+// URL of the leader. Its first proposal is lost, and would time out only after 7 s.
+TEST_F(Scenario, MemberThatHearsItsLeaderBeforeItReachesItDoesNotWaitToPublish) {
+  Start(3);
+  SimMember* const leader = Leader();
+  SimMember* const follower = Follower();
+  Crash(follower);
+  sim_->network().Cut(follower->index(), leader->index(), true);
+  Restart(follower);
+  ASSERT_TRUE(RunUntil(absl::Seconds(2), [&] { return follower->server().has_leader(); }));
+  RunFor(absl::Milliseconds(300));
+  ASSERT_FALSE(follower->ready());
+  // The real transport reports each POST that fails, and the simulated one only some.
+  follower->strand().Post(
+      [follower, id = IdOf(leader)] { follower->server().events().OnUnreachable(id); });
+  sim_->network().Cut(follower->index(), leader->index(), false);
+  EXPECT_TRUE(RunUntil(absl::Seconds(1), [&] { return follower->ready(); }));
+  Finish();
+}
+
 // TestRemoveNonExistingMember.
 TEST_F(Scenario, RemovalOfNobodyHarmsNobody) {
   Start(3);

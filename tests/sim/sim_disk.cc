@@ -45,7 +45,9 @@ class SimFile final : public base::File {
   }
   void DropCache(uint64_t offset, uint64_t size) override { file_->DropCache(offset, size); }
   absl::Status Truncate(uint64_t size) override { return file_->Truncate(size); }
-  absl::Status Preallocate(uint64_t size) override { return file_->Preallocate(size); }
+  absl::Status Preallocate(uint64_t size) override {
+    return file_->Preallocate(std::min(size, disk_->preallocated_bytes_max()));
+  }
   absl::StatusOr<uint64_t> Size() override { return file_->Size(); }
   absl::StatusOr<bool> TryLock() override { return file_->TryLock(); }
 

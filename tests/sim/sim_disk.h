@@ -145,6 +145,9 @@ class SimDisk final : public base::FileSystem {
   // The log's directory holds something else for a while.
   void set_mislaid(bool mislaid) { mislaid_ = mislaid; }
   bool mislaid() const { return mislaid_; }
+  // Tools preallocate the WAL at its true size, and here that memory must be filled.
+  void set_preallocated_bytes_max(uint64_t bytes) { preallocated_bytes_max_ = bytes; }
+  uint64_t preallocated_bytes_max() const { return preallocated_bytes_max_; }
   // As an orderly stop does.
   void MakeAllDurable();
 
@@ -190,6 +193,7 @@ class SimDisk final : public base::FileSystem {
   bool log_damaged_ = false;
   bool flushes_unasked_ = true;
   bool mislaid_ = false;
+  uint64_t preallocated_bytes_max_ = UINT64_MAX;
   bool full_ = false;
   bool faulty_ = false;
   absl::Duration repaired_at_ = -absl::InfiniteDuration();

@@ -194,6 +194,8 @@ void SimMember::KeepWalFrom(uint64_t index) { run_->run.KeepWalFrom(index); }
 
 bool SimMember::has_failed_over() const { return run_->run.has_failed_over(); }
 
+void SimMember::Report(base::Conditions* out) const { run_->run.Report(out); }
+
 void SimMember::SetPaused(bool paused) {
   ETCDD_CHECK(running());
   paused_ = paused;

@@ -16,6 +16,7 @@
 
 #include "absl/status/status.h"
 #include "proto/rpc.pb.h"
+#include "server/base/condition.h"
 #include "server/base/random.h"
 #include "server/base/threads/pausable_work.h"
 #include "server/config/config.h"
@@ -146,6 +147,8 @@ class SimMember {
   server::EtcdServer& server() { return *server_; }
   void KeepWalFrom(uint64_t index);  // as MemberRun's
   bool has_failed_over() const;      // likewise
+  // Likewise.
+  void Report(base::Conditions* out) const;
   SimStrand& strand() { return *strand_; }
   SimDisk& disk() { return disk_; }
   SimClock& clock() { return clock_; }

@@ -119,10 +119,25 @@ std::unique_ptr<SimNetwork::Endpoint> SimNetwork::Attach(SimMember* member, SimS
   return endpoint;
 }
 
+// `from` dials the member `id`, and reaches `to`. Each end sees the other's identity header.
+void SimNetwork::ShowIdentities(Endpoint* from, raft::NodeId id, Endpoint* to) {
+  if (to == nullptr || to == from || from->pages_ == nullptr || to->pages_ == nullptr ||
+      !Connected(*from, *to) || to->member_->paused() || to->member_->ending()) {
+    return;
+  }
+  const membership::PeerIdentity caller = from->IdentityFor(id);
+  const membership::PeerIdentity callee = to->IdentityFor(caller.member_id);
+  to->NoteRefused(callee, caller);
+  from->NoteRefused(caller, callee);
+}
+
 // A server tries to connect to the others all the time, also when it has nothing to say; one that
 // was removed hears of it so.
 void SimNetwork::Dial(Endpoint* endpoint) {
   endpoint->loop_->PostAfter(kDialInterval, [this, endpoint] {
+    for (const auto& [id, urls] : endpoint->peers_) {
+      if (Resolves(*endpoint, urls)) ShowIdentities(endpoint, id, Route(urls));
+    }
     for (const auto& [index, other] : endpoints_) {
       if (other == endpoint || other->pages_ == nullptr || !Connected(*endpoint, *other)) continue;
       // Two members that have each failed over do not dial each other.
@@ -383,6 +398,11 @@ void SimNetwork::Ask(Endpoint* from, const std::vector<std::string>& urls,
           });
         };
         if (to->pages_ == nullptr) return answer({503, to->refusal_, ""});
+        for (const auto& [name, value] : request.headers) {
+          if (name != membership::kPeerIdentityHeader) continue;
+          const membership::PeerIdentity told = *membership::ParsePeerIdentity(value);
+          to->NoteRefused(to->IdentityFor(told.member_id), told);
+        }
         if (caller.cluster_id != 0 && !membership::VerifyPeer(own, caller).ok()) {
           trace_->Count("question refused by the wrong member");
           return answer({SaysRemoved(caller, *to) ? membership::kHttpRemoved : 412, "", ""});

@@ -93,6 +93,7 @@ class SimNetwork {
   using Link = std::pair<int, int>;
 
   void Dial(Endpoint* endpoint);
+  void ShowIdentities(Endpoint* from, raft::NodeId id, Endpoint* to);
   Endpoint* Find(const std::vector<std::string>& urls) const;
   // Where a new connection leads; null: to no member.
   Endpoint* Route(const std::vector<std::string>& urls) const;

@@ -63,10 +63,14 @@ _ADVICE = "server/health/advice.h"
 _ADVICE_TEST = "tests/e2e/doctor/advice_test.py"
 # Help texts, and the commands that plan their own steps, have tests of their own.
 _MAY_ADVISE = ["server/health/advice.cc", "cmd/etcdd/flag_table.cc", "cmd/etcddutl/init/",
-               "cmd/etcddutl/cluster/", "cmd/etcddutl/migrate/", "tests/"]
+               "cmd/etcddutl/cluster/", "cmd/etcddutl/migrate/",
+               "cmd/etcddutl/archive/archive_commands.cc", "tests/"]
 _RISKY_ADVICE = re.compile(
-    r"`(?:rm |mv |systemctl |etcdctl (?:member (?:add|remove)|defrag)|"
-    r"etcddutl (?:set-aside|failover|(?:backup |snapshot )?restore)\b(?![^`]*--to-file))"
+    r"`(?:rm |mv |systemctl |etcdctl (?:member (?:add|remove|promote|update )|defrag)|"
+    r"etcddutl (?:set-aside|failover|(?:backup |snapshot )?restore)\b(?![^`]*--to-file)|"
+    r"(?:etcddutl )?backup (?:accept-loss|delete-timeline ))|"
+    # The same without a command.
+    r"\b(?:add it (?:again|anew)|re-add|or restore a backup|[Rr]emove this member's data)\b"
     .replace(" ", r'(?:"\s*")? (?:"\s*")?'))  # a literal may be split at a blank
 _NOTE = re.compile(r"\b(?:TODO|FIXME|XXX|HACK)\b")
 _MACHINE_PATH = re.compile(r"(?<![\w.])/wor[k]/")

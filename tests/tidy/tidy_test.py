@@ -336,6 +336,11 @@ class AdviceTest(unittest.TestCase):
         self.assertEqual(lines(rules.advice_in_one_place, "server/a.cc", text), [2])
         self.assertEqual(lines(rules.advice_in_one_place, "server/health/advice.cc", text), [])
 
+    def test_advice_for_the_archive_and_in_words_counts_too(self):
+        text = ('Say("run `backup accept-loss`");\nSay("`etcdctl member update ", id);\n'
+                'Say("or restore a "\n"backup");\nSay("see `etcddutl backup list`");\n')
+        self.assertEqual(lines(rules.advice_in_one_place, "server/a.cc", text), [1, 2, 3])
+
     def test_each_remedy_has_a_test(self):
         tree = types.SimpleNamespace(sources=[
             Source(rules._ADVICE, "enum class Remedy {\n  kFailOver,\n  kNew,\n};"),

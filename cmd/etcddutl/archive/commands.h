@@ -45,9 +45,13 @@ absl::Status BackupAcceptLoss(const BackupFlags& flags, const std::string& form)
 absl::Status BackupDeleteTimeline(const BackupFlags& flags, const std::string& form);
 absl::Status BackupPrune(const BackupFlags& flags, const std::string& form);
 
-// The revision to which a restore bumps; 0: it keeps the revision. It reads the member's disk and
-// its own archive too. It adds a warning if clients may have seen that revision.
-absl::StatusOr<int64_t> RevisionOfRestore(const BackupFlags& flags, replay::RevisionSources sources,
-                                          std::vector<std::string>* warnings);
+struct RestoreRevision {
+  int64_t raise_to = 0;  // 0: the restore keeps the revision
+  membership::RevisionReuse reuse = membership::RevisionReuse::kNone;
+};
+// Reads the member's disk and its own archive too. Adds a warning if revisions may repeat.
+absl::StatusOr<RestoreRevision> RevisionOfRestore(const BackupFlags& flags,
+                                                  replay::RevisionSources sources,
+                                                  std::vector<std::string>* warnings);
 
 }  // namespace etcdd::utl

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/backup/archive/expiry.h"
 #include "server/backup/replay/recovery_target.h"
+#include "server/health/advice.h"
 
 namespace etcdd::utl {
 namespace {
@@ -39,17 +40,18 @@ std::vector<std::string> DeletionHazards(const archive::Catalog& catalog,
   }
   if (timeline.chains.empty() || timeline.newest.revision <= 1) return hazards;
   if (!IsOutlived(catalog, timeline)) {
-    hazards.emplace_back(
-        "It is the newest backup of its cluster. If that cluster has lost its data, restore "
-        "this --timeline (docs/backup.md)");
+    hazards.push_back(absl::StrCat(
+        "It is the newest backup of its cluster. If that cluster has lost its data, see ",
+        server::kPageOnEmptyStart));
   } else if (archive::LeftBehindBy(catalog, timeline) != nullptr ||
              (!catalog.IsSuperseded(timeline) &&
               std::ranges::any_of(catalog.origins, [&](const archive::Origin& child) {
                 return child.parent == timeline.id;
               }))) {
-    hazards.emplace_back(
-        "It may have writes that its successor lacks. `etcddutl backup lost-writes` lists them, "
-        "and `etcddutl backup accept-loss` gives them up");
+    hazards.push_back(absl::StrCat(
+        "It may have writes that its successor lacks. `etcddutl backup lost-writes` lists them. "
+        "To give them up, see ",
+        server::kPageOnAcceptingLoss));
   }
   return hazards;
 }

@@ -174,17 +174,22 @@ std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& reb
 
 }  // namespace
 
-absl::StatusOr<int64_t> RevisionOfRestore(const BackupFlags& flags, replay::RevisionSources sources,
-                                          std::vector<std::string>* warnings) {
-  if (flags.keep_revision) return 0;
+absl::StatusOr<RestoreRevision> RevisionOfRestore(const BackupFlags& flags,
+                                                  replay::RevisionSources sources,
+                                                  std::vector<std::string>* warnings) {
+  if (flags.keep_revision && !flags.to_file.empty()) return RestoreRevision();
   if (flags.to_file.empty()) sources.disk = OldRevisions(flags.member);
-  if (flags.own_archive.url != flags.archive.url) {
+  if (!flags.keep_revision && flags.own_archive.url != flags.archive.url) {
     sources.archived = std::max(sources.archived, HighestArchivedRevision(flags.own_archive));
   }
-  ETCDD_ASSIGN_OR_RETURN(const int64_t chosen, replay::ChooseRevision(sources, flags.raise_to));
-  std::string doubt = replay::RevisionDoubt(sources, chosen, flags.raise_to.has_value());
+  int64_t chosen = 0;
+  if (!flags.keep_revision) {
+    ETCDD_ASSIGN_OR_RETURN(chosen, replay::ChooseRevision(sources, flags.raise_to));
+  }
+  const bool is_given = flags.raise_to.has_value();
+  std::string doubt = replay::RevisionDoubt(sources, chosen, is_given);
   if (!doubt.empty()) warnings->push_back(std::move(doubt));
-  return chosen;
+  return RestoreRevision{chosen, replay::ReuseAfterRestore(sources, chosen, is_given)};
 }
 
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
@@ -203,8 +208,10 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   request.target = plan.target;
   const replay::RevisionSources of_archive{.archived = replay::HighestRevision(opened.catalog)};
   std::vector<std::string> doubts;
-  ETCDD_ASSIGN_OR_RETURN(request.raise_to, RevisionOfRestore(flags, of_archive, &doubts));
+  ETCDD_ASSIGN_OR_RETURN(const RestoreRevision next, RevisionOfRestore(flags, of_archive, &doubts));
+  request.raise_to = next.raise_to;
   if (flags.to_file.empty()) ETCDD_RETURN_IF_ERROR(PrepareDataDir(request, plan));
+  request.options.reuse = next.reuse;
   Work work(opened.store.get(), "restoring");
   std::string aside;
   ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt rebuilt,

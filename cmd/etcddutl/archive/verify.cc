@@ -15,6 +15,7 @@
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/replay/check_files.h"
 #include "server/base/status_macros.h"
+#include "server/health/advice.h"
 
 namespace etcdd::utl {
 namespace {
@@ -66,8 +67,12 @@ void AddPlan(const BackupFlags& flags, const OpenedArchive& opened,
   if (plan.ok() && !plan->left_behind.empty()) findings->notes.push_back(plan->left_behind);
   if (!findings->problems.empty()) return;  // they name the files
   if (!plan.ok()) return findings->AddProblem(plan.status());
-  if (plan->has_lost_files)
-    findings->problems.push_back(plan->gap + ". If that is intended, run `backup accept-loss`");
+  if (!plan->has_lost_files) return;
+  findings->problems.push_back(
+      plan->gap + ". If that is intended, " +
+      Advice(server::Remedy::kAcceptLoss, {.backup_url = flags.archive.url,
+                                           .backup_key_file = flags.archive.key_file,
+                                           .timeline = timeline.id.Name()}));
 }
 
 absl::StatusOr<Findings> Examine(const BackupFlags& flags, const OpenedArchive& opened,

@@ -17,7 +17,6 @@
 #include "server/base/status_macros.h"
 #include "server/base/text/shell_word.h"
 #include "server/health/diagnosis.h"
-#include "server/health/remedies.h"
 
 namespace etcdd::utl {
 namespace {
@@ -70,10 +69,11 @@ absl::Status RunDoctor(const Connection& connection, int* exit_code) {
   }
   ETCDD_ASSIGN_OR_RETURN(const client::ClientOptions options, connection.Options());
   ETCDD_ASSIGN_OR_RETURN(Findings findings, ExamineAll(options));
-  const std::string flags = connection.FlagsToRepeat(findings.endpoint, options.user);
+  // A member that waits would not answer the commands that it advises.
+  const bool waits = server::HasCondition(findings.overview, base::ConditionKind::kMemberWaits);
+  const std::string flags =
+      connection.FlagsToRepeat(waits ? "A_SERVING_MEMBER" : findings.endpoint, options.user);
   const std::filesystem::path dir = InitDirectory(options.tls.cert_file);
-  server::AddSteps({.is_auto = true, .lists_others = true, .is_service = !dir.empty()},
-                   findings.overview.mutable_conditions());
   for (v1::Condition& each : *findings.overview.mutable_conditions()) {
     CompleteCommands(flags, each.mutable_detail());
     CompleteCommands(flags, each.mutable_remedy());

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <future>
+#include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <tuple>
@@ -11,10 +13,11 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/health/cut_off.h"
 #include "server/health/diagnosis.h"
 #include "server/health/remedies.h"
 #include "server/health/summary.h"
-#include "server/membership/data_order.h"
+#include "server/membership/meeting.h"
 #include "server/membership/peer_identity.h"
 
 namespace etcdd::utl {
@@ -34,25 +37,46 @@ bool IsStranger(const Findings& one, const Findings& other) {
   return !Lists(one, leader != 0 ? leader : other.member_id);
 }
 
-// A failover keeps a part of the bootstrap id, and removes the others. It has replaced their
-// cluster unless that still has a leader.
-membership::DataCopy DataBeside(const Findings& one, const Findings& other) {
-  membership::DataCopy data{one.bootstrap_id};
-  const bool has_same_past =
-      ((one.bootstrap_id ^ other.bootstrap_id) & membership::kBootstrapLineageMask) == 0;
-  if (has_same_past && Lists(other, one.member_id) && !Lists(one, other.member_id) &&
-      one.overview.leader() != 0 && other.overview.leader() == 0) {
-    data.replaced = {other.bootstrap_id};
+// A member of 1.4.0 or earlier tells nothing of its origin.
+std::optional<membership::MeetingSide> SideOf(const Findings& findings) {
+  for (const v1::MemberOverview& member : findings.overview.members()) {
+    if (member.id() != findings.member_id) continue;
+    const auto identity = membership::ParsePeerIdentity(member.vitals().peer_identity());
+    if (identity.has_value()) return membership::SideOf(*identity);
   }
-  return data;
+  return std::nullopt;
 }
 
+membership::Meeting MeetingOf(membership::Kinship kinship, const Findings& own,
+                              const Findings& other) {
+  return {kinship, SideOf(own).value_or(membership::MeetingSide()),
+          SideOf(other).value_or(membership::MeetingSide())};
+}
+
+// A failover keeps a part of the bootstrap id, and removes the others. It has replaced their
+// cluster unless that still has a leader, or its member would not yield.
+bool HasReplaced(const Findings& one, const Findings& other) {
+  const bool has_same_past =
+      ((one.bootstrap_id ^ other.bootstrap_id) & membership::kBootstrapLineageMask) == 0;
+  return has_same_past && Lists(other, one.member_id) && !Lists(one, other.member_id) &&
+         one.overview.leader() != 0 && other.overview.leader() == 0 &&
+         DecideMeeting(MeetingOf(membership::Kinship::kSamePast, other, one)) !=
+             membership::Verdict::kServe;
+}
+
+// In all other cases, only the members know who has served where, and one that must yield stops
+// by itself.
 std::string OrderText(const Findings& a, const Findings& b) {
   if (std::min(a.source, b.source) < Findings::Source::kEachMember) return "";
-  const membership::DataOrder order = CompareData(DataBeside(a, b), DataBeside(b, a));
-  if (order == membership::DataOrder::kUnordered)
-    return "; each may have writes that the other lacks";
-  return "; the newer one is at " + (order == membership::DataOrder::kNewer ? a : b).endpoint;
+  if (HasReplaced(a, b)) return "; the newer one is at " + a.endpoint;
+  if (HasReplaced(b, a)) return "; the newer one is at " + b.endpoint;
+  return "; each may have writes that the other lacks";
+}
+
+std::string SidesText(const Findings& a, const Findings& b) {
+  if (!SideOf(a).has_value() || !SideOf(b).has_value()) return "";
+  return absl::StrCat("; at ", a.endpoint, ", ",
+                      DescribeSides(MeetingOf(membership::Kinship::kStranger, a, b)));
 }
 
 // Why the two are not of one cluster; empty if they are.
@@ -71,37 +95,22 @@ std::string Difference(const Findings& a, const Findings& b) {
   return IsStranger(a, b) || IsStranger(b, a) ? "different members" : "";
 }
 
-// The report is that of the endpoint that knows most.
+// The report is that of the endpoint that knows most. The advised commands go to that endpoint, so
+// it should have a leader.
 auto Knowledge(const Findings& findings) {
   const v1::OverviewResponse& overview = findings.overview;
   const bool has_quorum = !server::HasCondition(overview, kNoQuorum);
   return std::tuple(findings.source >= Findings::Source::kMetrics && has_quorum, findings.source,
+                    has_quorum && overview.leader() != 0,
                     std::ranges::count_if(overview.members(), &v1::MemberOverview::has_vitals),
                     findings.bootstrap_id != 0);
-}
-
-// A member that is cut off blames all others, so only what it says of itself counts.
-void AddOwnConditions(const Findings& other, v1::OverviewResponse* report) {
-  for (const v1::MemberOverview& member : report->members()) {
-    if (member.id() == other.member_id && member.vitals().time_ms() != 0) return;
-  }
-  for (v1::Condition& each : *report->mutable_conditions()) {
-    if (each.member_id() != other.member_id || !server::IsKind(each, kMemberUnreachable)) continue;
-    each.set_remedy(
-        "It runs and answers doctor, so do not fail over. Check the network, names and peer "
-        "certificates between the members." +
-        server::FirewallRemedy(*report, other.member_id));
-  }
-  for (const v1::Condition& each : other.overview.conditions()) {
-    if (each.member_id() != other.member_id) continue;
-    server::MergeCondition(each, report->mutable_conditions());
-  }
 }
 
 Findings Combine(const std::vector<Findings>& all) {
   Findings report = *std::ranges::max_element(all, {}, Knowledge);
   server::ConditionList& conditions = *report.overview.mutable_conditions();
-  const int found = conditions.size();
+  std::map<uint64_t, v1::OverviewResponse> own_cluster;
+  std::vector<v1::OverviewResponse> other_clusters;
   const auto is_silent = [](const Findings& each) { return each.member_id == 0; };
   // Unreachable members explain as many silent endpoints.
   const bool is_silence_explained =
@@ -122,13 +131,22 @@ Findings Combine(const std::vector<Findings>& all) {
                    absl::StrCat(report.endpoint, " and ", other.endpoint, " have ", difference,
                                 server::HasCondition(other.overview, kNoQuorum)
                                     ? "; " + other.endpoint + " has no quorum"
-                                    : ""),
+                                    : "",
+                                SidesText(report, other)),
                    &conditions);
+      other_clusters.push_back(other.overview);
     } else {
-      AddOwnConditions(other, &report.overview);
+      own_cluster.emplace(other.member_id, other.overview);
     }
   }
-  if (conditions.size() != found) server::Summarize(&report.overview);
+  if (report.overview.leader() != 0 && server::HasCondition(report.overview, kNoQuorum)) {
+    absl::StrAppend(&report.note, report.note.empty() ? "" : " ", report.endpoint,
+                    " still has a leader, so the others may run at other addresses. Before a "
+                    "failover, run doctor again with the endpoints of all members.");
+  }
+  server::MergeCutOffMembers(own_cluster, &report.overview);
+  server::AddSteps(other_clusters, &report.overview);
+  if (!conditions.empty()) server::Summarize(&report.overview);
   return report;
 }
 

@@ -33,7 +33,7 @@ NextStep StopAtOtherRules(const MemberFacts& a, const MemberFacts& b) {
   if (a.version->is_etcdd && b.version->is_etcdd) {
     return Stop(absl::StrCat(facts,
                              "If that stays so, remove the members of the smaller group, then add "
-                             "them anew with empty data directories"));
+                             "them anew as learners, one at a time, with empty data directories"));
   }
   if (!a.version->is_etcdd && !b.version->is_etcdd) {
     return Stop(facts + "Bring all members to one release");
@@ -46,7 +46,8 @@ NextStep StopAtOtherRules(const MemberFacts& a, const MemberFacts& b) {
   }
   return Stop(absl::StrCat(facts, "Remove ", NameOf(ours.member), " and add it anew as etcd ",
                            theirs.version->release,
-                           " with an empty data directory. Go on when all run one release"));
+                           " with an empty data directory, as a learner. Go on when all run one "
+                           "release"));
 }
 
 std::optional<NextStep> FindDoubtOfReleases(const ClusterFacts& cluster) {
@@ -103,7 +104,7 @@ std::optional<NextStep> FindDoubtOfData(const ClusterFacts& cluster) {
     if (!one.hash.has_value()) {
       return Wait(absl::StrCat(name, " has not come to revision ", cluster.revision,
                                " yet. Ask again; if it stays behind, it has skipped a write: "
-                               "remove it and add it anew"));
+                               "remove it and add it anew as a learner"));
     }
     if (one.compact_revision != first.compact_revision) {
       return Wait(
@@ -113,7 +114,8 @@ std::optional<NextStep> FindDoubtOfData(const ClusterFacts& cluster) {
     if (one.hash != first.hash) {
       return Stop(absl::StrCat("the data of ", name, " differs from that of ", NameOf(first.member),
                                " at revision ", cluster.revision,
-                               ". Find out which is right, remove the other and add it anew"));
+                               ". Find out which is right, remove the other and add it anew as "
+                               "a learner"));
     }
   }
   return std::nullopt;
@@ -242,9 +244,9 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
     const char* const stop = CountVoters(cluster) > 2 ? ". Stop it first" : "";
     absl::StrAppend(&text, "replace ", NameOf(next), stop, ":\n  etcdctl member remove ",
                     base::LogId(next.id), "\n  etcdctl member add ", next.name,
-                    next.is_learner ? " --learner" : "",
-                    " --peer-urls=", absl::StrJoin(next.peer_urls, ","), "\nThen start ", etcd,
-                    ", with an empty data directory and the settings that `member add` prints");
+                    " --learner --peer-urls=", absl::StrJoin(next.peer_urls, ","), "\nThen start ",
+                    etcd, ", with an empty data directory and the settings that `member add` ",
+                    "prints", next.is_learner ? "" : ". Then ask again, to promote it");
   }
   return {.may_go_on = true, .text = std::move(text)};
 }

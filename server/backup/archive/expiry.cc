@@ -37,6 +37,19 @@ std::vector<File> ReplacedHeartbeats(const Timeline& timeline) {
   return files;
 }
 
+std::vector<const Origin*> LineageOf(const Catalog& catalog, const Timeline& timeline) {
+  std::vector<const Origin*> lineage;
+  // Renamed records may form a circle, so the steps are counted.
+  for (const Timeline* child = &timeline;
+       child != nullptr && !child->origins.empty() && lineage.size() < catalog.timelines.size();) {
+    const Origin& origin = child->origins.front();
+    if (!origin.parent.has_value()) break;
+    lineage.push_back(&origin);
+    child = catalog.Find(*origin.parent);
+  }
+  return lineage;
+}
+
 std::vector<const Timeline*> SupersededAncestors(const Catalog& catalog, const Timeline& timeline) {
   std::vector<const Timeline*> found = {&timeline};
   for (size_t next = 0; next < found.size(); ++next) {
@@ -78,15 +91,23 @@ const Origin* LeftBehindBy(const Catalog& catalog, const Timeline& parent) {
 
 std::vector<Origin> AcceptingOrigins(const Catalog& catalog, const Timeline& timeline) {
   std::vector<const Timeline*> history = SupersededAncestors(catalog, timeline);
+  const std::vector<const Origin*> lineage = LineageOf(catalog, timeline);
+  for (const Origin* origin : lineage) {
+    const Timeline* const copy = catalog.Find(origin->timeline);
+    if (origin->IsBesideParent() && copy != &timeline && std::ranges::count(history, copy) == 0) {
+      history.push_back(copy);
+    }
+  }
   history.push_back(&timeline);
   std::vector<Origin> records;
   for (const Timeline* child : history) {
     if (child->origins.empty()) continue;
     Origin record = child->origins.front();
     const Timeline* parent = record.parent.has_value() ? catalog.Find(*record.parent) : nullptr;
-    // The operator keeps this timeline, so it replaces its parent also if its disks were rolled
-    // back.
-    const bool is_kept_copy = child == &timeline && record.IsBesideParent();
+    // The operator keeps this timeline, so it replaces its ancestors also where disks were moved or
+    // rolled back.
+    const bool is_kept_copy =
+        record.IsBesideParent() && std::ranges::count(lineage, &child->origins.front()) > 0;
     if (child->cause == Cause::kForced || is_kept_copy) record.reason = Origin::Reason::kForced;
     if (parent == nullptr || record.IsBesideParent()) continue;
     if (catalog.IsSuperseded(*parent) && LeftBehindBy(catalog, *parent) == nullptr) continue;

@@ -19,6 +19,9 @@ std::vector<File> FilesBefore(const Timeline& timeline, const Chain& kept);
 // The heartbeats for which a later one exists at the same entry.
 std::vector<File> ReplacedHeartbeats(const Timeline& timeline);
 
+// The records by which `timeline` and its ancestors have left their parents; its own comes first.
+// The last one's parent may be gone from the archive.
+std::vector<const Origin*> LineageOf(const Catalog& catalog, const Timeline& timeline);
 // The timelines whose place `timeline` has taken, directly or through others; the oldest first.
 std::vector<const Timeline*> SupersededAncestors(const Catalog& catalog, const Timeline& timeline);
 // The superseded ancestors that may be deleted once `timeline` has this age.

@@ -111,8 +111,8 @@ absl::StatusOr<Source> OpenSource(base::FileSystem& fs, const DataDir& dir) {
         "there is no WAL in ", dir.WalDir(),
         ". If it is elsewhere, name its directory. If it is lost and the other members have a "
         "quorum, replace this member (docs/membership.md). Otherwise restore ",
-        dir.EtcdDbFile(), " as a snapshot file, with --skip-hash-check (", server::kPageOnRestoring,
-        ")"));
+        dir.EtcdDbFile(), " as a snapshot file, with etcddutl's --skip-hash-check (",
+        server::kPageOnRestoring, ")"));
   }
   Source source;
   ETCDD_ASSIGN_OR_RETURN(const auto marks, wal::ValidSnapshotRecords(fs, dir.WalDir()));

@@ -9,6 +9,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/datadir/damage_note.h"
+#include "server/datadir/reuse_note.h"
 #include "server/datadir/set_aside.h"
 #include "server/health/advice.h"
 #include "server/membership/data_order.h"
@@ -90,15 +91,25 @@ absl::StatusOr<int64_t> ChooseRevision(const RevisionSources& sources,
       ", which clients may have seen. Stop all members, and restore each with --raise-to ", *next));
 }
 
+membership::RevisionReuse ReuseAfterRestore(const RevisionSources& sources, int64_t chosen,
+                                            bool is_given) {
+  const int64_t highest =
+      std::max({sources.restored, sources.disk.served(), sources.archived, sources.running});
+  const bool shows_last_cluster =
+      IsUsed(sources.disk.current) || (IsUsed(sources.archived) && !sources.disk.has_files);
+  return membership::FindRevisionReuse(
+      {.headroom = chosen - highest, .may_miss_a_bump = !is_given && !shows_last_cluster});
+}
+
 std::string RevisionDoubt(const RevisionSources& sources, int64_t chosen, bool is_given) {
-  if (is_given) {
-    if (chosen > sources.archived) return "";
+  const membership::RevisionReuse reuse = ReuseAfterRestore(sources, chosen, is_given);
+  if (reuse == membership::RevisionReuse::kNone) return "";
+  if (is_given && chosen <= sources.archived) {
     return absl::StrCat("the archive has reached revision ", sources.archived,
                         ". Unless the restored cluster itself has written that, ",
                         server::kRestartClients);
   }
-  if (IsUsed(sources.disk.current)) return "";
-  if (IsUsed(sources.archived) && !sources.disk.has_files) return "";
+  if (reuse == membership::RevisionReuse::kNotBumped) return server::ReuseText(reuse);
   return absl::StrCat(IsUsed(sources.archived)
                           ? "this member's last data does not confirm the archive's revision"
                           : "no stopped member's data and no archive tells the old cluster's "

@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "server/backup/replay/replay_options.h"
 #include "server/config/data_dir.h"
+#include "server/membership/revision_reuse.h"
 
 namespace etcdd::replay {
 
@@ -42,7 +43,11 @@ struct RevisionSources {
 absl::StatusOr<int64_t> ChooseRevision(const RevisionSources& sources,
                                        std::optional<int64_t> given = std::nullopt);
 
-// Says why clients may have seen `chosen`, and what to do. Empty: the sources rule that out.
+// Whether clients may have seen the revisions after `chosen`, which is 0 if the revision is kept.
+// Whoever gives the revision answers for what the sources do not show.
+membership::RevisionReuse ReuseAfterRestore(const RevisionSources& sources, int64_t chosen,
+                                            bool is_given);
+// Says why they may have, and what to do. Empty: the sources rule that out.
 std::string RevisionDoubt(const RevisionSources& sources, int64_t chosen, bool is_given);
 
 }  // namespace etcdd::replay

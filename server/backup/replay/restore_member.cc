@@ -5,6 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
 #include "server/backup/archive/local_record.h"
 #include "server/backup/archive/log_file.h"
@@ -49,6 +50,23 @@ absl::StatusOr<RecoveryPlan> PlanForFounder(const archive::Catalog& catalog,
                      ", which a later one has replaced. For the latest state, remove the time"));
   }
   return plan;
+}
+
+// The refusals of this folder name the flags of etcddutl. A member has one flag for the timeline
+// and the time, and none for a revision.
+absl::Status WithMemberFlags(const absl::Status& status) {
+  absl::Status reworded(
+      status.code(),
+      absl::StrReplaceAll(status.message(),
+                          {{"give --timeline ", "begin --backup-restore-timeline with "},
+                           {"--timeline", "--backup-restore-timeline"},
+                           {"--time ", "a time "},
+                           {"--revision, or ", ""},
+                           {"; use --keep-revision", ""}}));
+  status.ForEachPayload([&reworded](absl::string_view url, const absl::Cord& payload) {
+    reworded.SetPayload(url, payload);
+  });
+  return reworded;
 }
 
 }  // namespace
@@ -108,7 +126,7 @@ absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& co
   const auto plan = PlanForFounder(catalog, config.backup.restore_timeline, place.clock->Wall());
   if (!plan.ok()) {
     return absl::FailedPreconditionError(
-        absl::StrCat(plan.status().message(), ". See ", server::kPageOnTimelines));
+        absl::StrCat(WithMemberFlags(plan.status()).message(), ". See ", server::kPageOnTimelines));
   }
   if (!plan->shortfall.empty()) {
     ETCDD_LOG(kWarn, "the backup lacks its newest writes", {{"detail", plan->shortfall}});
@@ -117,23 +135,27 @@ absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& co
   const server::DataDir dir(config.data_dir, config.wal_dir);
   const RevisionSources sources{.disk = ReadDiskRevisions(place, dir),
                                 .archived = HighestRevision(catalog)};
-  ETCDD_ASSIGN_OR_RETURN(point.raise_to, ChooseRevision(sources));
-  if (!RevisionDoubt(sources, point.raise_to, /*is_given=*/false).empty()) {
+  const absl::StatusOr<int64_t> raise_to = ChooseRevision(sources);
+  if (!raise_to.ok()) return WithMemberFlags(raise_to.status());
+  point.raise_to = *raise_to;
+  backup::RestoreOptions options;
+  options.reuse = ReuseAfterRestore(sources, point.raise_to, /*is_given=*/false);
+  if (options.reuse != membership::RevisionReuse::kNone) {
     ETCDD_LOG(kWarn, "an earlier cluster on this disk may have used the restored revisions",
               {{"revision", point.raise_to}, {"remedy", server::kRestartClients}});
   }
   backup::Offline offline;
   offline.fs = place.fs;
   offline.clock = place.clock;
-  backup::RestoreOptions options;
   options.name = cluster.name;
   options.peer_urls = cluster.peer_urls;
   options.others = cluster.others;
   options.member_id = cluster.member_id;
-  ETCDD_ASSIGN_OR_RETURN(const Rebuilt rebuilt, RestoreMember(point, place, offline, options, dir));
+  const absl::StatusOr<Rebuilt> rebuilt = RestoreMember(point, place, offline, options, dir);
+  if (!rebuilt.ok()) return WithMemberFlags(rebuilt.status());
   ETCDD_LOG(kWarn, "all members were empty; restored the backup",
             {{"timeline", point.timeline->id.Name()},
-             {"restored", PositionText(rebuilt.end)},
+             {"restored", PositionText(rebuilt->end)},
              {"raised-revision", point.raise_to}});
   return absl::OkStatus();
 }

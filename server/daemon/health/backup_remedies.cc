@@ -18,18 +18,19 @@ std::string FromAnyDirectory(const std::string& path) {
   return absl::StrCat(current, "/", path);
 }
 
-// Each of the `flags` follows a space.
-std::string BackupCommand(const BackupConfig& config, const char* verb,
-                          const std::string& flags = "") {
-  std::string text = absl::StrCat("`etcddutl backup ", verb, " ", base::ShellWord(config.url));
-  if (!config.key_file.empty()) {
-    absl::StrAppend(&text, " --key-file ", base::ShellWord(FromAnyDirectory(config.key_file)));
-  }
-  return absl::StrCat(text, flags, "`");
+std::string KeyFile(const BackupConfig& config) {
+  return config.key_file.empty() ? "" : FromAnyDirectory(config.key_file);
 }
 
-std::string AcceptLossCommand(const BackupConfig& config, const archive::DryRun& found) {
-  return BackupCommand(config, "accept-loss", " --keep-timeline " + found.timeline);
+std::string Steps(Remedy remedy, const BackupConfig& config, const std::string& timeline) {
+  return Advice(
+      remedy, {.backup_url = config.url, .backup_key_file = KeyFile(config), .timeline = timeline});
+}
+
+std::string VerifyCommand(const BackupConfig& config) {
+  const std::string key = KeyFile(config);
+  return absl::StrCat("`etcddutl backup verify ", base::ShellWord(config.url),
+                      key.empty() ? "" : " --key-file " + base::ShellWord(key), "`");
 }
 
 // doctor adds its own --endpoints and certificates to lost-writes.
@@ -38,30 +39,29 @@ std::string LostWritesRemedy(const BackupConfig& config, const archive::DryRun& 
   std::string forced;
   std::string restored;
   for (const std::string& timeline : timelines) {
-    const std::string list = BackupCommand(config, "lost-writes", " --timeline " + timeline);
+    const std::string list = Steps(Remedy::kListLostWrites, config, timeline);
     if (found.restored_from.contains(timeline)) {
       absl::StrAppend(&restored, "A restore has left out the last writes of timeline ", timeline,
-                      ". List them with ", list, ". ");
+                      ". To list them, ", list, ". ");
     } else {
-      absl::StrAppend(&forced, "List the writes that this cluster lacks with ", list, ". ");
+      absl::StrAppend(&forced, "To list the writes that this cluster lacks, ", list, ". ");
     }
   }
+  const std::string accept = Steps(Remedy::kAcceptLoss, config, found.timeline);
   if (!restored.empty()) {
     return absl::StrCat(
         forced, restored,
         "They include any mistake that the restore has undone, so fetch only prefixes that you "
-        "have checked (docs/lost-writes.md). If the restore chose the wrong moment, stop all "
-        "members, and restore again with that --timeline. If the data is right, end this warning "
-        "on a member's machine with ",
-        AcceptLossCommand(config, found), ".");
+        "have checked (",
+        kPageOnLostWrites, "). If the restore chose the wrong moment, see ", kPageOnRestoringAgain,
+        ". If the data is right, end this warning on a member's machine: ", accept, ".");
   }
   return absl::StrCat(
       forced,
-      "If an old member's disk is left, it may hold later writes: fetch those first "
-      "(docs/lost-writes.md). Read the list, because it includes deletions. If you went back to "
-      "undo a mistake, fetch only a --prefix that it did not touch. Add --put-back to fetch them. "
-      "Then give up the rest on a member's machine with ",
-      AcceptLossCommand(config, found), ".");
+      "Read the list, because it includes deletions. If an old member's disk is left, or if you "
+      "went back to undo a mistake, first see ",
+      kPageOnLostWrites, ". To fetch the writes, ", Advice(Remedy::kPutBack, {}),
+      ". Then give up the rest on a member's machine: ", accept, ".");
 }
 
 std::string RivalRemedy(const BackupConfig& config, const archive::DryRun& found) {
@@ -74,39 +74,35 @@ std::string RivalRemedy(const BackupConfig& config, const archive::DryRun& found
                 : "") +
            LostWritesRemedy(config, found, {rival.timeline});
   }
-  const std::string named = " --timeline " + rival.timeline;
+  if (rival.kind == kOriginal) {
+    return absl::StrCat("If this cluster replaces the other one, keep that one stopped, and ",
+                        Steps(Remedy::kAcceptLoss, config, found.timeline),
+                        " on a member's machine. If it is a clone, see ", kPageOnTimelines, ".");
+  }
   if (rival.kind == kSuccessor) {
     // Both have gone on, so only the operator knows which one counts.
     return absl::StrCat(
-        "A failover has left this cluster. If clients use the failed-over member, stop this "
-        "cluster's members, and keep their data directories (docs/sites.md). If it was a "
-        "rehearsal or was given up, keep this cluster running: replace that member, ",
-        kRestartClients, " if they have used it, and delete its timeline with ",
-        BackupCommand(config, "delete-timeline", named), ".");
+        "A failover has left this cluster. If clients use the failed-over member, see ",
+        kPageOnFailingBack,
+        ". If it was a rehearsal or was given up, keep this cluster running, and see ",
+        kPageOnRehearsals, ". If they have used that member, ", kRestartClients, ".");
   }
-  std::string text;
-  if (rival.has_base) {
-    text = absl::StrCat(
-        "Save the other timeline's data with ",
-        BackupCommand(config, "restore", absl::StrCat(named, " --to-file ", rival.timeline, ".db")),
-        ". ");
-  }
+  const auto steps = [&](Remedy remedy) { return Steps(remedy, config, rival.timeline); };
+  const std::string save =
+      rival.has_base ? "To save the other timeline's data, " + steps(Remedy::kSaveTimeline) + ". "
+                     : "";
   if (rival.is_live) {
-    return text +
-           "Its cluster may still run. Stop one of the two clusters, or give it another "
-           "--backup-url. Ask doctor again two minutes later.";
+    return absl::StrCat(save, "Its cluster may still run: see ", kPageOnTimelines,
+                        ". Ask doctor again two minutes after that cluster has stopped.");
   }
   if (rival.kind == kEarlier && rival.has_base) {
-    return absl::StrCat(text,
+    return absl::StrCat(save,
                         "If this cluster has lost its data and started empty, that is its real "
-                        "backup: stop all members, and restore them with",
-                        named,
-                        " (docs/backup.md, \"A cluster has started empty\"). Otherwise give this "
-                        "cluster a new --backup-url.");
+                        "backup: ",
+                        steps(Remedy::kRestoreTimeline), ". Otherwise see ", kPageOnTimelines, ".");
   }
-  return absl::StrCat(text,
-                      "If a test system or a failed attempt wrote that timeline, delete it with ",
-                      BackupCommand(config, "delete-timeline", named),
+  return absl::StrCat(save, "If a test system or a failed attempt wrote that timeline, ",
+                      steps(Remedy::kDeleteTimeline),
                       ". That command asks first, and refuses a timeline that you may still need.");
 }
 
@@ -115,7 +111,7 @@ std::string RivalRemedy(const BackupConfig& config, const archive::DryRun& found
 std::string BackupRemedy(base::ConditionKind kind, const archive::DryRun& found,
                          const BackupConfig& config) {
   using enum base::ConditionKind;
-  const std::string verify = BackupCommand(config, "verify");
+  const std::string verify = VerifyCommand(config);
   switch (kind) {
     case kBackupNotRestorable:
       return found.rival.has_value() ? RivalRemedy(config, found) : "";
@@ -124,8 +120,8 @@ std::string BackupRemedy(base::ConditionKind kind, const archive::DryRun& found,
     case kBackupHasGap:
       return absl::StrCat(
           "Put files back from a copy. If there is none, delete the corrupt ones, and give those "
-          "times up with ",
-          AcceptLossCommand(config, found), ".");
+          "times up: ",
+          Steps(Remedy::kAcceptLoss, config, found.timeline), ".");
     case kBackupDamaged:
       return absl::StrCat(
           "Take a backup with `etcdctl snapshot save backup.db`. Then fix the cause that the "

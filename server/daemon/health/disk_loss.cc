@@ -5,8 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "server/base/log.h"
-#include "server/base/text/shell_word.h"
+#include "server/health/advice.h"
 #include "server/health/diagnosis.h"
 #include "server/lifecycle/joining/next_step.h"
 #include "server/lifecycle/start_decision.h"
@@ -51,7 +50,7 @@ v1::Rejoin ForecastJoining(const Config& config, const RunningCluster& cluster,
         return RejoinAnswer(v1::Rejoin::UNKNOWN,
                             "it has not asked all of its --initial-cluster yet");
       }
-      if (seen->kind == SurveyedPeer::Kind::kOwnCluster) id = seen->member_id;
+      if (seen->kind == SurveyedPeer::Kind::kOwnCluster) id = seen->identity.member_id;
       peer.bootstrap_id = seen->bootstrap_id;
       peer.members = seen->members;
       peer.cluster_id = seen->members.empty() ? 0 : seen->cluster_id;
@@ -92,11 +91,9 @@ v1::Rejoin ForecastEmptyStart(const Config& config, const RunningCluster& cluste
     return Mistake(
         absl::StrCat("it would not start with its --initial-cluster: ", listed.message()));
   if (!std::ranges::is_permutation(self->peer_urls, UrlTexts(config.initial_advertise_peer_urls))) {
-    const std::string advertised = absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ",");
-    return Mistake(
-        absl::StrCat("the cluster lists it at ", absl::StrJoin(self->peer_urls, ","),
-                     ". Correct --initial-advertise-peer-urls, or run `etcdctl member update ",
-                     base::LogId(self->id), " --peer-urls=", base::ShellWord(advertised), "`"));
+    return Mistake(absl::StrCat("the cluster lists it at ", absl::StrJoin(self->peer_urls, ","),
+                                ". Correct --initial-advertise-peer-urls, or ",
+                                Advice(Remedy::kUpdateAddress, SetupOf(config, self->id))));
   }
   v1::Rejoin rejoin = ForecastJoining(config, cluster, unlisted);
   if (rejoin.answer() == v1::Rejoin::YES && !config.wal_dir.empty() && !config.auto_repair) {
@@ -133,7 +130,8 @@ void DiskLossForecast::AskUnlisted(const membership::Cluster& cluster) {
         clock_.Monotonic() + (unlisted_.empty() ? absl::ZeroDuration() : kSurveyInterval);
     rival_.clear();
     for (const SurveyedPeer& peer : unlisted_) {
-      if (peer.has_quorum && std::ranges::count(removed, peer.member_id) > 0) rival_ = peer.name;
+      if (peer.has_quorum && std::ranges::count(removed, peer.identity.member_id) > 0)
+        rival_ = peer.name;
     }
   };
   SurveyPeers(peers_, std::move(asked), config_.timeouts(), /*asks_for_quorum=*/true,

@@ -16,8 +16,8 @@
 #include "server/base/condition.h"
 #include "server/base/lifetime.h"
 #include "server/config/config.h"
-#include "server/lifecycle/peer_survey.h"
 #include "server/membership/cluster.h"
+#include "server/start/peer_survey.h"
 
 namespace etcdd::server {
 

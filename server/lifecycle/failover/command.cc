@@ -9,6 +9,7 @@
 #include "proto/overview.pb.h"
 #include "server/base/metrics.h"
 #include "server/base/status_macros.h"
+#include "server/datadir/reuse_note.h"
 #include "server/health/advice.h"
 #include "server/lifecycle/failover/sources.h"
 #include "server/lifecycle/options.h"
@@ -79,6 +80,7 @@ class FailoverCommand {
         Say(absl::StrCat("It repeats that bump until it is well above revision ",
                          record.highest_revision, "."));
       }
+      WarnOfReuse(record);
       return absl::OkStatus();
     }
     ETCDD_RETURN_IF_ERROR(Write(&record));
@@ -92,6 +94,7 @@ class FailoverCommand {
       Say("The archive holds newer writes. After the start, `etcddutl backup lost-writes` fetches "
           "them.");
     }
+    WarnOfReuse(record);
     if (record.accepts_later_writes) Say("It also gives up all later writes of the old site.");
     Say(config_.name +
         " is the only voter. Start it with the same settings, and keep the other members stopped.");
@@ -101,6 +104,11 @@ class FailoverCommand {
 
  private:
   void Say(const std::string& line) const { parts_.print(line); }
+
+  void WarnOfReuse(const FailoverRecord& record) const {
+    const membership::RevisionReuse reuse = ReuseAfter(record);
+    if (reuse != membership::RevisionReuse::kNone) Say("Warning: " + ReuseText(reuse) + ".");
+  }
 
   absl::StatusOr<DirectoryState> LockAndRead() {
     using State = DirectoryState;
@@ -130,7 +138,7 @@ class FailoverCommand {
 
   // Releases up to 1.2 tell only their commit index. 0: etcd and a starting member tell nothing.
   uint64_t LastIndexOf(const SurveyedPeer& peer) {
-    if (peer.log_index != 0 || peer.members.empty()) return peer.log_index;
+    if (peer.identity.log_index != 0 || peer.members.empty()) return peer.identity.log_index;
     PeerRequest question{"GET", std::string(kVitalsPath), {}, {}, {}};
     question.headers = {{membership::kClusterIdHeader, base::LogId(peer.cluster_id)}};
     const auto reply = host_.Ask(peer.urls, std::move(question), config_.timeouts().Question());
@@ -151,15 +159,15 @@ class FailoverCommand {
       if (peer.kind == SurveyedPeer::Kind::kSilent) {
         Say(absl::StrCat(peer.Label(), ": no answer, so it may still run",
                          peer.error.empty() ? "" : ": ", peer.error));
-      } else if (!HasSameHistory(FormerData(record), peer) ||
-                 record.removed_ids.contains(peer.member_id)) {
+      } else if (!HasSameHistory(FormerData(record), peer) || HasBegunAnew(record, peer) ||
+                 record.removed_ids.contains(peer.identity.member_id)) {
         Say(peer.Label() + ": has no data of this cluster");
       } else if (const uint64_t index = LastIndexOf(peer); index == 0) {
         Say(peer.Label() + ": runs, and does not tell its raft index");
       } else {
-        Say(absl::StrCat(peer.Label(), ": raft index ", index, TermText(peer.log_term)));
+        Say(absl::StrCat(peer.Label(), ": raft index ", index, TermText(peer.identity.log_term)));
         sources.push_back({peer.Label(),
-                           {.term = peer.log_term, .index = index},
+                           {.term = peer.identity.log_term, .index = index},
                            ". A failover there loses less"});
       }
     }
@@ -194,7 +202,14 @@ class FailoverCommand {
     member.log.backend_existed = storage.backend_existed();
     member.log.backend_path = storage.backend_path();
     member.log.wal.clock = &host_.clock();
-    return WriteFailover(host_, config_, std::move(member), record);
+    absl::Status written = WriteFailover(host_, config_, std::move(member), record);
+    if (!absl::IsFailedPrecondition(written) || !record->removed_ids.contains(record->member_id)) {
+      return written;
+    }
+    // The server's error names a flag that this command lacks.
+    return absl::FailedPreconditionError(absl::StrCat(
+        "member ", base::LogId(record->member_id),
+        " was removed from its cluster, so it cannot fail over. See ", kPageOnQuorumLoss));
   }
 
   Host& host_;

@@ -11,6 +11,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/datadir/bootstrap_id_file.h"
+#include "server/datadir/reuse_note.h"
 #include "server/lifecycle/failover/revision_bump.h"
 #include "server/lifecycle/failover/rivals.h"
 #include "server/lifecycle/failover/sources.h"
@@ -150,6 +151,12 @@ absl::Status ChooseBump(FailoverRecord* record) {
   return absl::OkStatus();
 }
 
+// A member that was alone chooses its data over nobody's. The flag may just be left over.
+std::optional<membership::Origin> OriginAfter(const Config& config, const FailoverRecord& record) {
+  if (record.others.empty()) return std::nullopt;
+  return config.force_new_cluster ? membership::Origin::kForced : membership::Origin::kFailedOver;
+}
+
 }  // namespace
 
 absl::Status AnnounceFailover(Host& host, const Config& config, const FailoverRecord& record,
@@ -188,6 +195,13 @@ absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
     plan.refusal = absl::FailedPreconditionError("this standby has never caught up");
     return plan;
   }
+  if (state.yielded.has_value()) {
+    plan.refusal = absl::FailedPreconditionError(
+        absl::StrCat("it has yielded to another cluster, so choose a member of that one. It holds ",
+                     state.yielded->evidence, ". If that cluster is gone for good, delete ",
+                     YieldMarkPath(DataDir(config.data_dir))));
+    return plan;
+  }
   // A member that cannot vote in its former cluster any more does not complete a quorum there.
   const bool has_left = state.failover.has_value() || state.note == DirectoryState::Note::kRemoved;
   if (has_left || !log.knows_all_others) log.voters.clear();
@@ -203,6 +217,7 @@ absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
   if (!host.Wait(absl::ZeroDuration())) return absl::CancelledError("asked to stop");
   const ArchivedHistory archive = plan.archive.value_or(ArchivedHistory());
   NoteSources(plan.peers, archive, &plan.record);
+  plan.record.has_heard_all = log.knows_all_others && HasHeardAll(plan.record, plan.peers);
   // Only an operator who has seen a start give up can mean an old site that still writes.
   plan.record.accepts_later_writes =
       request.gives_up_others &&
@@ -237,9 +252,7 @@ absl::Status WriteFailover(Host& host, const Config& config, StoppedMember membe
   ETCDD_RETURN_IF_ERROR(log.wal->Close());
   ETCDD_ASSIGN_OR_RETURN(const std::optional<Damage> note, ReadDamageNote(fs, dir));
   if (note.has_value() && note->removed) ETCDD_RETURN_IF_ERROR(RemoveDamageNote(fs, dir));
-  ETCDD_RETURN_IF_ERROR(
-      OpenBootstrapId(fs, dir, log, *member.backend->NewView(), /*forced=*/true, host.random())
-          .status());
+  ETCDD_RETURN_IF_ERROR(RenewBootstrapId(host, dir, log, OriginAfter(config, *record)));
   ETCDD_ASSIGN_OR_RETURN(member.server.joined_release,
                          ReleaseAtStart(host, config, log, *member.backend->NewView(), std::nullopt,
                                         /*is_forced=*/true));
@@ -275,6 +288,8 @@ absl::Status ClaimFailover(Host& host, const Config& config, const ArchiveReader
     return WriteFailoverRecord(host.fs(), DataDir(config.data_dir), *record);
   }
   if (record->last_revision != 0) WarnOfLostWrites(*record, record->last_revision);
+  ETCDD_RETURN_IF_ERROR(
+      NoteRevisionReuse(host.fs(), DataDir(config.data_dir), ReuseAfter(*record)));
   record->stage = FailoverRecord::Stage::kClaimed;
   return absl::OkStatus();
 }

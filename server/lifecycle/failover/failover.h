@@ -16,11 +16,11 @@
 #include "server/config/config.h"
 #include "server/datadir/directory_state.h"
 #include "server/datadir/failover_record.h"
-#include "server/lifecycle/peer_survey.h"
 #include "server/member/etcd_server_options.h"
 #include "server/start/archived_history.h"
 #include "server/start/bootstrap.h"
 #include "server/start/host.h"
+#include "server/start/peer_survey.h"
 
 namespace etcdd::server {
 

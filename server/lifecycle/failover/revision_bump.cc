@@ -3,11 +3,13 @@
 #include <optional>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "mvcc/backend/backend.h"
 #include "mvcc/store/record_facts.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/health/advice.h"
 #include "server/member/state/offline_applier.h"
 #include "server/membership/cluster.h"
 #include "server/start/applied_revision.h"
@@ -58,9 +60,10 @@ absl::Status BumpForcedRevision(Host& host, const DataDir& dir, const FailoverRe
   ETCDD_RETURN_IF_ERROR(cluster.Restore(*backend.NewView()));
   if (snapshot.index != log.storage->LastIndex() ||
       cluster.Voters() != std::vector{log.member_id}) {
-    return absl::FailedPreconditionError(
+    return absl::FailedPreconditionError(absl::StrCat(
         "the database does not show this member as the only voter, so the revision was not bumped. "
-        "Fail over to another member, or restore a backup");
+        "See ",
+        kPageOnDamage));
   }
   const membership::Member& self = *cluster.member(log.member_id);
   ETCDD_ASSIGN_OR_RETURN(snapshot.term, log.storage->Term(snapshot.index));

@@ -12,14 +12,16 @@ using membership::DataOrder;
 // The newer data wins, and of equal data the higher id. A rival tells the end of its former log.
 bool HasPrecedence(const FailoverRecord& own, const SurveyedPeer& rival) {
   const DataOrder order =
-      membership::CompareData({.term = rival.log_term, .index = rival.log_index},
+      membership::CompareData({.term = rival.identity.log_term, .index = rival.identity.log_index},
                               {.term = own.log_term, .index = own.log_index});
-  return order == DataOrder::kSame ? rival.member_id > own.member_id : order == DataOrder::kNewer;
+  return order == DataOrder::kSame ? rival.identity.member_id > own.member_id
+                                   : order == DataOrder::kNewer;
 }
 
 absl::Status CheckOtherHistory(const FailoverRecord& record, const SurveyedPeer& peer) {
   const OwnData own = FormerData(record);
-  const bool yields = peer.activity == Activity::kWaitsWithData && !GoesOnWithout(own, peer);
+  const bool yields =
+      peer.identity.activity == Activity::kWaitsWithData && !GoesOnWithout(own, peer);
   if (record.bootstrap_id == 0 || HasSameHistory(own, peer) || yields) return absl::OkStatus();
   const DataOrder order = CompareWithOwn(peer, own);
   if (order == DataOrder::kOlder) return absl::OkStatus();
@@ -47,13 +49,15 @@ absl::Status CheckMayFailOver(const FailoverRecord& own, const std::set<uint64_t
   absl::Status verdict;
   for (const SurveyedPeer& peer : peers) {
     if (!IsRelated(own, peer)) continue;
-    if (peer.activity == Activity::kClaimsFailover) return RivalComesFirst(peer);
+    if (peer.identity.activity == Activity::kClaimsFailover) return RivalComesFirst(peer);
     ETCDD_RETURN_IF_ERROR(CheckOtherHistory(own, peer));
     if (peer.has_quorum) return QuorumRuns();
-    if (peer.activity == Activity::kPlansFailover && HasPrecedence(own, peer))
+    if (peer.identity.activity == Activity::kPlansFailover && HasPrecedence(own, peer))
       verdict = RivalComesFirst(peer);
-    if (peer.activity != Activity::kWaitsWithData && peer.activity != Activity::kSeeksCluster) {
-      running.insert(peer.member_id);
+    const bool has_same_log = HasSameHistory(FormerData(own), peer) && !HasBegunAnew(own, peer);
+    if (has_same_log && peer.identity.activity != Activity::kWaitsWithData &&
+        peer.identity.activity != Activity::kSeeksCluster) {
+      running.insert(peer.identity.member_id);
     }
   }
   std::erase_if(running, [&voters](uint64_t id) { return !voters.contains(id); });
@@ -65,8 +69,9 @@ absl::Status CheckMayServe(const FailoverRecord& own, const Survey& peers) {
   absl::Status verdict;
   for (const SurveyedPeer& peer : peers) {
     // An old address in the list may lead to this member itself.
-    if (!IsRelated(own, peer) || (peer.member_id == own.member_id && !peer.has_quorum)) continue;
-    if (peer.activity == Activity::kClaimsFailover) {
+    if (!IsRelated(own, peer) || (peer.identity.member_id == own.member_id && !peer.has_quorum))
+      continue;
+    if (peer.identity.activity == Activity::kClaimsFailover) {
       if (HasPrecedence(own, peer)) return RivalComesFirst(peer);
       verdict = absl::UnavailableError("it waits for " + peer.Label() + " to give up its failover");
       continue;

@@ -10,7 +10,7 @@
 
 #include "absl/status/status.h"
 #include "server/datadir/failover_record.h"
-#include "server/lifecycle/peer_survey.h"
+#include "server/start/peer_survey.h"
 
 namespace etcdd::server {
 

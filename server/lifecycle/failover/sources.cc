@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 
@@ -25,8 +27,16 @@ OwnData FormerData(const FailoverRecord& record) {
 }
 
 bool IsRelated(const FailoverRecord& own, const SurveyedPeer& peer) {
-  if (peer.cluster_id != own.cluster_id) return false;
+  if (peer.identity.cluster_id != own.cluster_id) return false;
+  if (peer.kind == SurveyedPeer::Kind::kWithoutLog) return false;
   return own.bootstrap_id == 0 || peer.kind == SurveyedPeer::Kind::kOwnCluster;
+}
+
+bool HasBegunAnew(const FailoverRecord& own, const SurveyedPeer& peer) {
+  const membership::BootstrapId& id = peer.identity.bootstrap;
+  // The founder's candidate has become the cluster's id.
+  return id.state == membership::BootstrapId::State::kFounding && own.bootstrap_id != 0 &&
+         id.value != own.bootstrap_id;
 }
 
 void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRecord* record) {
@@ -36,10 +46,10 @@ void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRe
   }
   for (const SurveyedPeer& peer : peers) {
     if (!IsRelated(*record, peer)) continue;
-    record->raft_term = std::max(record->raft_term, peer.raft_term);
-    record->highest_revision = std::max(record->highest_revision, peer.revision);
+    record->raft_term = std::max(record->raft_term, peer.identity.raft_term);
+    record->highest_revision = std::max(record->highest_revision, peer.identity.revision);
     if (HasSameHistory(FormerData(*record), peer)) {
-      NoteEntry({.term = peer.log_term, .index = peer.log_index}, record);
+      NoteEntry({.term = peer.identity.log_term, .index = peer.identity.log_index}, record);
     }
   }
   record->highest_revision = std::max(record->highest_revision, archive.highest_revision);
@@ -55,6 +65,26 @@ void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRe
   }
 }
 
+bool HasHeardAll(const FailoverRecord& record, const Survey& peers) {
+  return std::ranges::all_of(record.others, [&](const std::vector<std::string>& urls) {
+    return std::ranges::any_of(peers, [&](const SurveyedPeer& peer) {
+      return std::ranges::find_first_of(peer.urls, urls) != peer.urls.end() &&
+             IsRelated(record, peer) && !HasBegunAnew(record, peer) && peer.identity.revision != 0;
+    });
+  });
+}
+
+membership::RevisionReuse ReuseAfter(const FailoverRecord& record) {
+  const bool is_behind = record.seen_term != record.log_term ||
+                         record.seen_index != record.log_index || record.seen_other_entries > 0;
+  // The archive may lack the last writes, but each cluster that serves begins a timeline there.
+  const bool has_archive = record.archived_revision != 0 || record.seen_other_entries > 0;
+  // The bump passes all sources by half a step.
+  return membership::FindRevisionReuse({.headroom = static_cast<int64_t>(record.bump_step / 2),
+                                        .may_lack_writes = is_behind || !record.has_heard_all,
+                                        .may_miss_a_bump = !has_archive && !record.has_heard_all});
+}
+
 absl::Status CheckNoOtherCluster(const FailoverRecord& record, const Survey& peers,
                                  const ArchivedHistory& archive) {
   for (const ArchivedTimeline& other : archive.others) {
@@ -67,8 +97,9 @@ absl::Status CheckNoOtherCluster(const FailoverRecord& record, const Survey& pee
                   ". Both have gone on, and nothing orders the two");
   }
   for (const SurveyedPeer& peer : peers) {
-    if (peer.data != membership::DataStatus::kReplaced ||
-        !HasSameHistory(FormerData(record), peer) || record.removed_ids.contains(peer.member_id)) {
+    if (peer.identity.data != membership::DataStatus::kReplaced ||
+        !HasSameHistory(FormerData(record), peer) ||
+        record.removed_ids.contains(peer.identity.member_id)) {
       continue;
     }
     return absl::FailedPreconditionError(peer.Label() +

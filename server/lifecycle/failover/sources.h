@@ -7,8 +7,10 @@
 
 #include "absl/status/status.h"
 #include "server/datadir/failover_record.h"
-#include "server/lifecycle/peer_survey.h"
+#include "server/lifecycle/peer_history.h"
+#include "server/membership/revision_reuse.h"
 #include "server/start/archived_history.h"
+#include "server/start/peer_survey.h"
 
 namespace etcdd::server {
 
@@ -16,9 +18,18 @@ namespace etcdd::server {
 OwnData FormerData(const FailoverRecord& record);
 // Whether the peer comes from this member's cluster, with or without a failover in between.
 bool IsRelated(const FailoverRecord& own, const SurveyedPeer& peer);
+// Whether the peer's files were created empty or restored, and have never served. Only its ids are
+// those of this member's cluster.
+bool HasBegunAnew(const FailoverRecord& own, const SurveyedPeer& peer);
 
 // Raises the record's term, highest revision and seen entries to what the sources show.
 void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRecord* record);
+
+// Whether each other member of the former cluster has told its revision. One without data cannot
+// tell what it has served before.
+bool HasHeardAll(const FailoverRecord& record, const Survey& peers);
+// Whether the new cluster may use revisions that clients have seen.
+membership::RevisionReuse ReuseAfter(const FailoverRecord& record);
 
 // FailedPrecondition if a source knows of another cluster, which may still run where this member
 // does not reach it. The operator may overrule that.

@@ -1,7 +1,7 @@
 #include "server/lifecycle/joining/joiner.h"
 
 #include <algorithm>
-#include <set>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -18,9 +18,8 @@
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/membership/join_key.h"
 #include "server/membership/legacy_answers.h"
-#include "server/membership/peer_members.h"
 #include "server/start/join.h"
-#include "server/start/peer_questions.h"
+#include "server/start/peer_survey.h"
 #include "server/start/stop_reason.h"
 
 namespace etcdd::joining {
@@ -40,14 +39,8 @@ constexpr absl::Duration kArchiveInterval = absl::Seconds(5);
 constexpr absl::Duration kDialCountsFor = absl::Seconds(5);
 constexpr size_t kReasonBytesMax = 2000;
 constexpr char kThisMember[] = "this member";
-// A peer answers there only after a linearizable read.
-constexpr char kCurrentReadPath[] = "/downgrade/enabled";
 
-server::PeerRequest GetQuestion(const char* path) { return {"GET", path, {}, {}, {}}; }
-
-bool Lists(const Peer& peer, uint64_t id) {
-  return std::ranges::count(peer.members, id, &Member::id) > 0;
-}
+bool Lists(const Peer& peer, uint64_t id) { return peer.FindMember(id) != nullptr; }
 
 // The history in which `peer` lists the member `id`. A founder that has restored needs the others
 // to commit its candidate, so they begin as founding members too.
@@ -238,7 +231,8 @@ class Joiner {
     view.self = self_;
     view.peers = Peers();
     server::PeerQuestions questions(server::InCluster(self_.cluster_id, host_));
-    for (Peer& peer : view.peers) LookAt(&peer, &questions);
+    const server::Surveyor surveyor(&questions, question_timeout_);
+    for (Peer& peer : view.peers) LookAt(surveyor, &peer);
     // While this member waited for the rest, it would still say that it is empty.
     const auto admits = [this](const Peer& peer) {
       return Lists(peer, self_.id) && peer.identity.bootstrap.state != IdState::kMissing;
@@ -265,34 +259,22 @@ class Joiner {
     return view;
   }
 
-  void LookAt(Peer* peer, server::PeerQuestions* questions) {
-    const auto ask_for_list = [this, peer, questions](bool has_read) {
-      questions->Ask(peer->urls, membership::MembersQuestion(), question_timeout_,
-                     [this, peer, has_read](const server::PeerAnswer& reply) {
-                       ReadList(reply, peer);
-                       peer->is_current = has_read && peer->cluster_id != 0;
-                     });
+  void LookAt(const server::Surveyor& surveyor, Peer* peer) {
+    const auto ask_for_list = [this, &surveyor, peer] {
+      surveyor.AskMembers(peer, [this, peer] { Assess(peer); });
     };
-    if (!needs_proof_) return ask_for_list(false);
-    questions->Ask(peer->urls, GetQuestion(kCurrentReadPath), question_timeout_,
-                   [ask_for_list](const server::PeerAnswer& read) {
-                     ask_for_list(read.ok() && read->status == 200);
-                   });
+    if (!needs_proof_) return ask_for_list();
+    surveyor.AskQuorum(peer, ask_for_list);
   }
 
-  void ReadList(const server::PeerAnswer& reply, Peer* peer) {
-    if (!reply.ok()) {
-      peer->is_silent = !absl::IsFailedPrecondition(reply.status());
-      peer->problem = absl::StrCat("no answer (", reply.status().message(), ")");
+  // Notes what the peer's answer means for this member.
+  void Assess(Peer* peer) {
+    if (peer->http_status == 0) {
+      peer->problem = absl::StrCat("no answer (", peer->error, ")");
       return;
     }
-    peer->identity = reply->sender;
-    if (reply->status != 200) return ReadRefusal(reply->body, peer);
-    membership::PeerMembers listed = membership::ParsePeerMembers(reply);
-    peer->members = std::move(listed.members);
-    if (!peer->members.empty()) peer->cluster_id = listed.cluster_id;
+    if (peer->http_status != 200) return AssessRefusal(peer);
     if (peer->cluster_id == 0) peer->problem = "it names no members of its cluster yet";
-    if (reply->sender.bootstrap.known()) peer->bootstrap_id = reply->sender.bootstrap.value;
     if (Lists(*peer, self_.former_id)) return;
     for (const Member& member : peer->members) {
       if (member.name.empty() && HasOwnUrls(member)) peer->unused_id = member.id;
@@ -302,8 +284,8 @@ class Joiner {
 
   // The body is only quoted to the operator. A member that waits gives its reason after a colon. If
   // members repeated each other's reasons, the texts would grow without end.
-  void ReadRefusal(const std::string& body, Peer* peer) const {
-    const std::string text(absl::StripAsciiWhitespace(body));
+  void AssessRefusal(Peer* peer) const {
+    const std::string text(absl::StripAsciiWhitespace(peer->text));
     const size_t colon = text.find(": ");
     peer->problem = text.substr(0, std::min(colon, text.find(", ")));
     if (text.starts_with(kThisMember)) peer->problem.replace(0, sizeof(kThisMember) - 1, "it");
@@ -332,17 +314,16 @@ class Joiner {
   // Moves the peers that show no quorum to the end, because they take long to refuse a request.
   void PreferCurrent(std::vector<Peer*>* peers) {
     if (peers->size() < 2) return;
-    std::set<const Peer*> current;
+    std::map<const Peer*, server::SurveyedPeer> now;
     server::PeerQuestions questions(server::InCluster(self_.cluster_id, host_));
+    const server::Surveyor surveyor(&questions, config_.timeouts().QuestionAtStart());
     for (const Peer* const peer : *peers) {
-      questions.Ask(peer->urls, GetQuestion(kCurrentReadPath), config_.timeouts().QuestionAtStart(),
-                    [&current, peer](const server::PeerAnswer& read) {
-                      if (read.ok() && read->status == 200) current.insert(peer);
-                    });
+      now[peer].urls = peer->urls;
+      surveyor.AskQuorum(&now[peer], nullptr);
     }
-    questions.WaitUntil([&] { return current.contains(peers->front()); });
-    std::stable_partition(peers->begin(), peers->end(),
-                          [&current](const Peer* peer) { return current.contains(peer); });
+    const auto has_quorum = [&now](const Peer* peer) { return now[peer].has_quorum; };
+    questions.WaitUntil([&] { return has_quorum(peers->front()); });
+    std::stable_partition(peers->begin(), peers->end(), has_quorum);
   }
 
   // Asks all that have just answered, since one may know more than another. The request changes the
@@ -358,7 +339,8 @@ class Joiner {
             "it still lists this member, so another cluster may have been forced");
         continue;
       }
-      if (by_id ? !peer.is_silent : peer.cluster_id != 0) answering.push_back(&peer);
+      const bool has_answered = peer.http_status != 0 || peer.is_stranger;
+      if (by_id ? has_answered : peer.cluster_id != 0) answering.push_back(&peer);
     }
     PreferCurrent(&answering);
     for (Peer* const asked : answering) {
@@ -434,7 +416,7 @@ class Joiner {
     const absl::Duration end = host_.clock().Monotonic() + kOwnUrlWaitMax;
     do {
       const auto reply =
-          host_.Ask(own_urls_, GetQuestion(server::kIdentityPath), question_timeout_);
+          host_.Ask(own_urls_, {"GET", server::kIdentityPath, {}, {}, {}}, question_timeout_);
       if (reply.ok() && absl::StripAsciiWhitespace(reply->body) == token_) return absl::OkStatus();
     } while (host_.clock().Monotonic() < end && host_.Wait(kRetryInterval));
     return absl::FailedPreconditionError(

@@ -18,16 +18,17 @@ using server::Config;
 using server::Remedy;
 using enum Action;
 
-constexpr char kFirstInstallAdvice[] =
-    ". On a first install, start all members once without --backup-restore-if-empty. When the "
-    "archive has its first backup, set the flag again; it may then stay set";
-
 std::string OwnUrls(const Config& config) {
   return absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ",");
 }
 
 std::string HowToJoin(const Config& config, Remedy remedy, std::optional<uint64_t> listed_id = {}) {
   return ". To join the cluster again, " + Advice(remedy, SetupOf(config, listed_id));
+}
+
+std::string HowToInstall(const Config& config) {
+  return ". On a first install, " + Advice(Remedy::kStartWithoutRestore, SetupOf(config)) +
+         ", and set that flag again after the first backup";
 }
 
 // An empty member forgets the peers that only its files name. Beside other empty members, it would
@@ -173,27 +174,27 @@ Step AskIfMeant(const Config& config, const View& view) {
   const Peer& peer = *std::ranges::find_if(view.peers, &Peer::cluster_id);
   return {kWait, absl::StrCat(absl::StrJoin(peer.urls, ","), " is of cluster ",
                               base::LogId(peer.cluster_id),
-                              ", and --initial-cluster does not name its members. Correct the ",
-                              "list, and give each cluster its own --initial-cluster-token")};
+                              ", and --initial-cluster does not name its members. To join it, ",
+                              Advice(Remedy::kListAllMembers, SetupOf(config)),
+                              ". If it is another cluster, see ", server::kPageOnWaiting)};
 }
 
 // Why the archive, or the flag to restore it, rules out an empty cluster. Empty: neither does.
 std::string ArchiveObjection(const Config& config, const absl::Status& archive) {
   if (absl::IsAlreadyExists(archive)) {
-    return "all members are empty, but --backup-url holds a backup. Mount their disks again, or if "
-           "those are lost, " +
-           Advice(Remedy::kRestoreAtStart, SetupOf(config)) +
-           ". For an empty cluster, give another URL";
+    return absl::StrCat(
+        "all members are empty, but --backup-url holds a backup. Mount their disks again, or if "
+        "those are lost, ",
+        Advice(Remedy::kRestoreAtStart, SetupOf(config)), ". For an empty cluster, ",
+        Advice(Remedy::kStartWithUnusedArchive, SetupOf(config)));
   }
   if (!archive.ok()) {
     return absl::StrCat("it cannot tell whether --backup-url holds a backup: ", archive.message(),
-                        config.backup.restores_if_empty ? kFirstInstallAdvice : "");
+                        config.backup.restores_if_empty ? HowToInstall(config) : "");
   }
   if (!config.backup.restores_if_empty) return "";
-  return absl::StrCat(
-      "--backup-url holds no backup to restore. Correct the URL, or mount its volume. For an "
-      "empty cluster, remove --backup-restore-if-empty",
-      kFirstInstallAdvice);
+  return "--backup-url holds no backup to restore. Correct the URL, or mount its volume" +
+         HowToInstall(config);
 }
 
 Step AwaitFounder(const Config& config, const View& view, const Peer& founder) {
@@ -224,9 +225,8 @@ Step AsFounder(const Config& config, const View& view, const std::vector<Member>
   if (!objection.empty()) return {kWait, objection};
   const auto restores = std::ranges::find(view.peers, Consent::kRestore, &Peer::consent);
   if (restores == view.peers.end()) return {kFound, "", founders};
-  return {kWait,
-          absl::StrCat(restores->name, " expects a backup, or cannot read its archive. ",
-                       "Give all members the same --backup-url and ", "--backup-restore-if-empty")};
+  return {kWait, absl::StrCat(restores->name, " expects a backup, or cannot read its archive. See ",
+                              server::kPageOnWaiting)};
 }
 
 bool FailsOver(const Peer& peer) {
@@ -253,17 +253,13 @@ Step Found(const Config& config, const View& view) {
   }
   if (view.dialled_by != 0) {
     return {kWait, absl::StrCat("a member of cluster ", base::LogId(view.dialled_by),
-                                " dials this one. Add it to --initial-cluster, or stop it; then "
-                                "restart this member")};
+                                " dials this one. To join it, ",
+                                Advice(Remedy::kListAllMembers, SetupOf(config)),
+                                ". If that cluster is given up, see ", server::kPageOnWaiting)};
   }
   if (!view.self.other_data.empty()) {
-    const bool is_set_aside = !view.self.other_data.ends_with("/member");
     return {kWait, absl::StrCat("its volume holds other data in ", view.self.other_data,
-                                is_set_aside ? ". Stop"
-                                             : ". If that is its data, correct --data-dir. "
-                                               "Otherwise stop",
-                                " the members, move it out of the volume, and repeat any restore "
-                                "that has failed")};
+                                ", which may be this member's. See ", server::kPageOnWaiting)};
   }
   if (config.standby) {
     if (!view.archive.has_value()) return {kReadArchive};
@@ -301,12 +297,12 @@ Step NextStep(const Config& config, const View& view) {
   if (clusters.size() > 1) {
     return {kWait,
             absl::StrCat("its peers are of different clusters: ", absl::StrJoin(clusters, " and "),
-                         ". Check DNS, or stop the members of the wrong one")};
+                         ". Check DNS, and see ", server::kPageOnTwoClusters)};
   }
   if (config.IsAuto() && histories.size() > 1) {
     return {kWait,
-            "its peers are of different clusters: one was forced or restored. Stop the members of "
-            "the old one"};
+            absl::StrCat("its peers are of different clusters: one was forced or restored. See ",
+                         server::kPageOnTwoClusters)};
   }
   if (config.IsAuto() && !clusters.empty() && !view.has_asked) return AskIfMeant(config, view);
   if (Refusal(view, absl::StatusCode::kAborted) != nullptr) return {kTakeNewId};

@@ -15,6 +15,7 @@
 #include "server/config/config.h"
 #include "server/membership/member.h"
 #include "server/membership/peer_identity.h"
+#include "server/start/surveyed_peer.h"
 
 namespace etcdd::joining {
 
@@ -39,26 +40,17 @@ struct Self {
   uint64_t former_cluster_id = 0;                // of the files that it has given up; 0: none
 };
 
-// What answers at the peer URLs of another member.
-struct Peer {
-  std::string name;  // in --initial-cluster; empty: only the files know these URLs
-  std::vector<std::string> urls;
+// What a peer has answered, and what that means for this member.
+struct Peer : server::SurveyedPeer {
   // The peer's directory id, if it has no data and has the same --initial-cluster, token and join
   // secret as this member. Otherwise 0.
   uint64_t empty_id = 0;
   Consent consent = Consent::kRestoreOrFound;  // what an empty peer allows the founder to do
-  // The cluster in which the peer runs (0: none), and the members that it lists.
-  uint64_t cluster_id = 0;
-  std::vector<membership::Member> members;
-  uint64_t bootstrap_id = 0;  // a forced cluster differs from its origin only in this; 0: not told
-  bool is_current = false;    // it has completed a linearizable read, so it does not lag
   // The id of a member that the peer lists at this member's peer URLs, and that was added but has
   // never started; 0: there is none.
   uint64_t unused_id = 0;
   std::string problem;   // why it shows no cluster; if it is empty, what it waits for
   absl::Status refusal;  // its answer to Action::kAsk (server/member/replacement.h)
-  bool is_silent = false;
-  membership::PeerIdentity identity;  // what it has said about itself
 };
 
 // All that the member knows in one round: the input of NextStep.

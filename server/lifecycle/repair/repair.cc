@@ -28,8 +28,7 @@
 #include "server/lifecycle/repair/snapshot_receiver.h"
 #include "server/lifecycle/repair/twin_check.h"
 #include "server/membership/member.h"
-#include "server/membership/peer_members.h"
-#include "server/start/peer_questions.h"
+#include "server/start/peer_survey.h"
 #include "server/start/stop_reason.h"
 
 namespace etcdd::repair {
@@ -272,20 +271,20 @@ absl::StatusOr<server::PeerUrls> Repairer::FindSenders(const server::LogFacts& l
   const bool has_served = fs_.Exists(server::OwnerPath(dir_));
   size_t strangers = 0;
   std::vector<membership::PeerIdentity> listing;  // the senders that list this member
-  const std::vector<server::PeerAnswer> answers = server::AskEach(
-      server::InAnyCluster(host_), damage_.others, membership::MembersQuestion(), timeout);
+  server::Survey peers;
+  for (const std::vector<std::string>& urls : damage_.others) peers.push_back({"", urls});
+  peers = server::AwaitMembers(server::InAnyCluster(host_), std::move(peers), timeout);
   ETCDD_RETURN_IF_ERROR(CheckStop());
-  for (size_t at = 0; at < answers.size(); ++at) {
-    const std::vector<std::string>& urls = damage_.others[at];
-    const server::PeerAnswer& reply = answers[at];
-    const membership::PeerMembers cluster = membership::ParsePeerMembers(reply);
-    if (cluster.cluster_id == 0) {
+  for (const server::SurveyedPeer& peer : peers) {
+    const std::vector<std::string>& urls = peer.urls;
+    const uint64_t cluster_id = peer.identity.cluster_id;
+    if (peer.http_status != 200 || cluster_id == 0) {
       refusal_ = absl::StrCat(urls.front(), " does not serve");
-    } else if (cluster.cluster_id != log.cluster_id) {
-      refusal_ = absl::StrCat(urls.front(), " is of cluster ", reply->cluster_id);
+    } else if (cluster_id != log.cluster_id) {
+      refusal_ = absl::StrCat(urls.front(), " is of cluster ", base::LogId(cluster_id));
       ++strangers;
     } else {
-      const membership::Member* const listed = cluster.Find(log.member_id);
+      const membership::Member* const listed = peer.FindMember(log.member_id);
       if (listed != nullptr) self.peer_urls = listed->peer_urls;
       // A restore with the same names, URLs and token makes the same ids.
       if (has_served && listed != nullptr && listed->client_urls.empty()) {
@@ -293,7 +292,7 @@ absl::StatusOr<server::PeerUrls> Repairer::FindSenders(const server::LogFacts& l
                                 "restored from a backup. See ", server::kPageOnRepairs);
       } else {
         senders.push_back(urls);
-        if (listed != nullptr) listing.push_back(reply->sender);
+        if (listed != nullptr) listing.push_back(peer.identity);
       }
     }
   }

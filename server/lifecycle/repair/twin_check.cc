@@ -8,7 +8,7 @@
 #include "server/health/advice.h"
 #include "server/member/replacement.h"
 #include "server/membership/member.h"
-#include "server/membership/peer_members.h"
+#include "server/start/peer_survey.h"
 
 namespace etcdd::server {
 namespace {
@@ -19,10 +19,10 @@ constexpr absl::Duration kTwinWaitInOwnDirectory = absl::Milliseconds(250);
 // All that etcd and etcdd 0.2 tell: whether some member of the owner's cluster answers at URLs
 // that it lists as the owner's.
 bool MayAnswerAsOwner(Host& host, const Owner& owner, absl::Duration timeout) {
-  const membership::PeerMembers cluster = membership::ParsePeerMembers(
-      host.Ask(owner.peer_urls, membership::MembersQuestion(), timeout));
-  const membership::Member* const listed = cluster.Find(owner.member_id);
-  return cluster.cluster_id == owner.cluster_id && listed != nullptr &&
+  const SurveyedPeer peer =
+      AwaitMembers(InAnyCluster(host), {{"", owner.peer_urls}}, timeout).front();
+  const membership::Member* const listed = peer.FindMember(owner.member_id);
+  return peer.cluster_id == owner.cluster_id && listed != nullptr &&
          std::ranges::is_permutation(listed->peer_urls, owner.peer_urls);
 }
 

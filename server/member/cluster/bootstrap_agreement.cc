@@ -33,7 +33,8 @@ membership::PeerIdentity BootstrapAgreement::IdentityFor(uint64_t to) const {
   const bool may_choose =
       id.state == State::kMissing && (saving_ || (round_ != nullptr && round_->leads));
   if (id.state == State::kFounding && cluster.founding_id().has_value()) {
-    id = {State::kKnown, *cluster.founding_id(), id.first_revision};
+    id.state = State::kKnown;
+    id.value = *cluster.founding_id();
   } else if (is_outdated || may_choose) {
     id.state = State::kChoosing;
   }
@@ -105,7 +106,7 @@ void BootstrapAgreement::OnAnswer(uint64_t from, const absl::StatusOr<PeerReply>
   // A leader that runs etcd or an older etcdd writes no id into the log.
   if (answered && stored_.state == State::kFounding && theirs.state != State::kFounding &&
       from == parts_.leader()) {
-    return Save({State::kMissing, 0, stored_.first_revision});
+    return DropCandidate();
   }
   // A member that was rolled back to an older release may have the id in its file.
   round_->all_lack_it &= theirs.state == State::kMissing;
@@ -114,9 +115,19 @@ void BootstrapAgreement::OnAnswer(uint64_t from, const absl::StatusOr<PeerReply>
 
 void BootstrapAgreement::Decide() {
   if (!round_->leads) return RetryLater();
-  if (stored_.state == State::kFounding) return Save({State::kMissing, 0, stored_.first_revision});
+  if (stored_.state == State::kFounding) return DropCandidate();
   if (!round_->all_lack_it) return RetryLater();
-  Save({State::kKnown, parts_.random->Next()});
+  Save({.state = State::kKnown,
+        .value = parts_.random->Next(),
+        .origin = stored_.origin,
+        .began_at_seconds = stored_.began_at_seconds});
+}
+
+void BootstrapAgreement::DropCandidate() {
+  membership::BootstrapId id = stored_;
+  id.state = State::kMissing;
+  id.value = 0;
+  Save(id);
 }
 
 void BootstrapAgreement::RetryLater() {

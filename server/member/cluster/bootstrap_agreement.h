@@ -73,6 +73,8 @@ class BootstrapAgreement {
   void AskPeers(const std::shared_ptr<Round>& round);
   void OnAnswer(uint64_t from, const absl::StatusOr<PeerReply>& reply);
   void Decide();
+  // The cluster was founded without an id.
+  void DropCandidate();
   void RetryLater();
   // Ends the round, and tries until `id` is durable.
   void Save(const membership::BootstrapId& id);

@@ -21,6 +21,8 @@ using base::ApiError;
 using base::ErrorId;
 
 constexpr absl::Duration kPublishRetryInterval = absl::Milliseconds(500);
+// A member answers each heartbeat, so after so many without a loss it reaches the leader.
+constexpr int kTicksWithoutLoss = 2;
 // A learner may become a voter once it has this part of the leader's log (CLUS-014).
 constexpr double kLearnerReadyPart = 0.9;
 // A learner's port opens a moment before it has the log and its leader knows: a client that asks
@@ -74,25 +76,25 @@ bool IsInDoubt(membership::Cluster& cluster, uint64_t id, mvcc::Batch& batch) {
 void Members::Publish(std::function<void()> done, std::optional<uint64_t> founding_id) {
   if (published_ || parts_.member->stopped()) return;
   const uint64_t attempt = ++publish_attempts_;
+  parts_.strand->Cancel(std::exchange(publish_timer_, 0));
+  publish_again_ = nullptr;
+  if (!founding_id.has_value()) publish_again_ = [this, done] { Publish(done); };
   ETCDD_FAILPOINT(beforePublishing);
   const std::string attributes = absl::StrCat("{Name:", options_.name, " ClientURLs:[",
                                               absl::StrJoin(options_.client_urls, " "), "]}");
   parts_.member->Propose(
       apply::RequestKind::kClusterMemberAttrSet,
       OwnAttributes().append(founding_id ? membership::FoundingIdField(*founding_id) : ""),
-      [this, attempt, attributes, founding_id, done = std::move(done)](const absl::Status& status,
-                                                                       const base::Reply&) {
+      [this, attempt, attributes, done = std::move(done)](const absl::Status& status,
+                                                          const base::Reply&) {
         if (published_ || parts_.member->stopped()) return;
         if (!status.ok()) {
           ETCDD_LOG(kWarn, "failed to publish local member to cluster through raft",
                     {{"local-member-id", base::LogId(self())},
                      {"local-member-attributes", attributes},
                      base::LogField(status)});
-          if (founding_id.has_value()) return;
           // Later: a proposal can be refused at once, and again and again.
-          parts_.strand->PostAfter(kPublishRetryInterval, lifetime_.Guard([this, attempt, done] {
-            if (attempt == publish_attempts_) Publish(done);
-          }));
+          if (attempt == publish_attempts_) PublishAfter(kPublishRetryInterval);
           return;
         }
         published_ = true;
@@ -104,6 +106,14 @@ void Members::Publish(std::function<void()> done, std::optional<uint64_t> foundi
         done();
       },
       founding_id.has_value() ? Proposer::kLeaderOnly : Proposer::kAnyone);
+}
+
+void Members::OnLeaderUnreachable() { PublishAfter(kTicksWithoutLoss * options_.tick_interval); }
+
+void Members::PublishAfter(absl::Duration delay) {
+  if (published_ || publish_again_ == nullptr) return;
+  parts_.strand->Cancel(publish_timer_);
+  publish_timer_ = parts_.strand->PostAfter(delay, lifetime_.Guard(publish_again_));
 }
 
 void Members::NoteEtcd(bool beside_etcd) {

@@ -64,6 +64,9 @@ class Members {
   // while this member leads.
   void Publish(std::function<void()> done, std::optional<uint64_t> founding_id = std::nullopt);
   bool published() const { return published_; }
+  // A message to the leader is lost. If that may have been the proposal of Publish, it is repeated
+  // as soon as such losses end.
+  void OnLeaderUnreachable();
   // Says in the log, unless it says so already, that etcd 3.7 has a part in it: from that entry on
   // all members of etcdd know (Cluster::met_etcd). `beside_etcd`: a member runs etcd.
   void NoteEtcd(bool beside_etcd);
@@ -115,6 +118,7 @@ class Members {
  private:
   uint64_t self() const { return parts_.cluster->local_member_id(); }
   std::string OwnAttributes() const;
+  void PublishAfter(absl::Duration delay);
   absl::Status CheckReconfiguration(
       absl::FunctionRef<absl::Status(const membership::Connections&)> check) const;
   void AskLeaderToPromote(uint64_t id, const std::string& token, Done done);
@@ -133,6 +137,8 @@ class Members {
   const Options options_;
   std::vector<membership::Member> vacancies_;
   uint64_t publish_attempts_ = 0;
+  std::function<void()> publish_again_;  // null: the last proposal must not be repeated
+  base::TimerId publish_timer_ = 0;
   bool published_ = false;
   bool noting_etcd_ = false;
   base::Lifetime lifetime_;

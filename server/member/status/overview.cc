@@ -7,6 +7,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "proto/parse.h"
 #include "server/apply/quota.h"
 #include "server/base/api_error.h"
@@ -15,6 +16,7 @@
 #include "server/member/cluster/leader_priority.h"
 #include "server/member/cluster/standbys.h"
 #include "server/member/local_member.h"
+#include "server/member/replacement.h"
 #include "server/member/status/disk_watch.h"
 #include "server/member/status/serving.h"
 
@@ -22,6 +24,7 @@ namespace etcdd::server {
 namespace {
 
 constexpr double kShownQuantile = 0.99;
+constexpr size_t kSampledTermsMax = 32;
 
 std::vector<const base::Histogram*> WriteHistograms(ServerMetrics& metrics) {
   std::vector<const base::Histogram*> all;
@@ -141,6 +144,8 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
   vitals.set_version(std::string(kEtcddVersion));
   vitals.set_commit_index(server_->committed_index());
   vitals.set_applied_index(server_->applied_index());
+  vitals.set_applied_revision(server_->store().revision());
+  AddCommittedEntries(&vitals);
   vitals.set_size_bytes(static_cast<uint64_t>(server_->quota().used_bytes()));
   vitals.set_quota_bytes(
       static_cast<uint64_t>(std::max<int64_t>(server_->quota().limit_bytes(), 0)));
@@ -153,11 +158,16 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
   components_->leader_priority->AddVitals(&vitals);
   components_->standbys->AddVitals(&vitals);
   vitals.set_bootstrap_id(BootstrapId());
+  if (network_->peers != nullptr) {
+    vitals.set_peer_identity(membership::EncodePeerIdentity(network_->peers->IdentityFor(0)));
+  }
   AddLinks(&vitals);
+  if (host_.setup.has_value()) *vitals.mutable_setup() = *host_.setup;
   host_.add_vitals(&vitals);
   base::Conditions found;
   own_conditions_.Report(&found);
   if (!host_.compacts_by_itself) own_conditions_.ReportCompaction(&found);
+  ReportAddress(&found);
   host_.report(&found);
   AddFaults(found, &vitals);
   for (const base::Condition& each : found) {
@@ -166,7 +176,6 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
     AddCondition(each.kind, is_of_cluster ? 0 : vitals.member_id(), each.detail,
                  vitals.mutable_conditions());
   }
-  host_.add_remedies(vitals.mutable_conditions());
   Date(vitals.mutable_conditions(), &own_onsets_);
   return vitals;
 }
@@ -184,6 +193,51 @@ void Overview::AddLinks(v1::Vitals* vitals) const {
       link.set_error(reach->second.error);
     }
     if (!active_since && link.error().empty()) link.set_error("raft has no connection");
+  }
+}
+
+const membership::Member* Overview::ListedElsewhere() const {
+  const membership::Member* const self = server_->cluster().member(server_->identity().member_id);
+  if (self == nullptr || !host_.setup.has_value() || server_->cluster().members().size() < 2) {
+    return nullptr;
+  }
+  const auto& urls = host_.setup->peer_urls();
+  return urls.empty() || self->HasAnyOf({urls.begin(), urls.end()}) ? nullptr : self;
+}
+
+void Overview::ReportAddress(base::Conditions* out) const {
+  const membership::Member* const self = ListedElsewhere();
+  if (self == nullptr || answers_at_listed_address_) return;
+  out->push_back({base::ConditionKind::kAddressChanged,
+                  absl::StrCat("the cluster lists it at ", absl::StrJoin(self->peer_urls, ","),
+                               ", and its --initial-advertise-peer-urls are ",
+                               absl::StrJoin(host_.setup->peer_urls(), ","))});
+}
+
+void Overview::AddCommittedEntries(v1::Vitals* vitals) const {
+  const consensus::LogStorage& log = components_->raft->storage();
+  const uint64_t last = std::min(server_->committed_index(), log.LastIndex());
+  // The stable log may still hold entries that raft has replaced.
+  const absl::StatusOr<uint64_t> term = log.Term(last);
+  if (!term.ok() || term != components_->raft->node().EntryTerm(last)) return;
+  for (const consensus::EntrySample& sample : log.SampleTerms(last, kSampledTermsMax)) {
+    v1::CommittedEntry& entry = *vitals->add_committed_entries();
+    entry.set_index(sample.index);
+    entry.set_term(sample.term);
+    entry.set_checksum(sample.checksum);
+  }
+}
+
+void Overview::AddSetups(v1::OverviewResponse* overview) {
+  std::map<uint64_t, v1::MemberSetup> earlier = std::exchange(setups_, {});
+  for (v1::MemberOverview& member : *overview->mutable_members()) {
+    if (member.vitals().has_setup()) {
+      *member.mutable_setup() = member.vitals().setup();
+    } else if (!member.is_reachable() && earlier.contains(member.id())) {
+      *member.mutable_setup() = std::move(earlier[member.id()]);
+      member.mutable_setup()->clear_peer_urls();  // it may be unreachable because they have changed
+    }
+    if (member.has_setup()) setups_[member.id()] = member.setup();
   }
 }
 
@@ -220,6 +274,8 @@ void Overview::Collect(const v1::OverviewRequest& request, Answered done) {
       AskPeer(listed, question);
     }
   }
+  const membership::Member* const self = ListedElsewhere();
+  if (self != nullptr && network_->peers != nullptr) AskOwnAddress(*self, question);
   if (question->awaited == 0) return Answer(*question);
   ++questions_;
 }
@@ -251,13 +307,31 @@ void Overview::AskPeer(v1::MemberOverview* listed, const std::shared_ptr<Questio
     if (!listed->is_reachable()) listed->set_error(AsDetail(FailureOf(reply)));
     Reach& reach = reaches_[listed->id()];
     if (asked_at >= reach.asked_at) reach = {asked_at, listed->error()};
-    if (--question->awaited > 0) return;
-    --questions_;
-    Answer(*question);
+    CountReply(*question);
   };
   network_->peers->AskMember(*server_->cluster().member(listed->id()), std::move(asked),
                              server_->options().timeouts().Question(),
                              lifetime_.Guard(std::move(take)));
+}
+
+// The flag may only be outdated, or have another name of the same address.
+void Overview::AskOwnAddress(const membership::Member& self,
+                             const std::shared_ptr<Question>& question) {
+  ++question->awaited;
+  PeerRequest asked{"GET", kIdentityPath, {}, {}, {}};
+  asked.headers = {{"X-Etcd-Cluster-ID", base::LogId(server_->identity().cluster_id)}};
+  network_->peers->AskMember(
+      self, std::move(asked), server_->options().timeouts().Question(),
+      lifetime_.Guard([this, question](const absl::StatusOr<PeerReply>& reply) {
+        answers_at_listed_address_ = reply.ok() && reply->status == 200;
+        CountReply(*question);
+      }));
+}
+
+void Overview::CountReply(Question& question) {
+  if (--question.awaited > 0) return;
+  --questions_;
+  Answer(question);
 }
 
 void Overview::Answer(Question& question) {
@@ -274,6 +348,7 @@ void Overview::Answer(Question& question) {
     listed->set_memberid(alarm.member_id);
     listed->set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));
   }
+  AddSetups(&response);
   Diagnose(question.due_index, &response);
   Date(response.mutable_conditions(), &cluster_onsets_);
   question.done(absl::OkStatus(), std::move(response));

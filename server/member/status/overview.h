@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -47,7 +48,7 @@ class Overview {
     std::function<void(base::Conditions*)> report = [](base::Conditions*) {};
     bool compacts_by_itself = false;
     std::function<void()> check_again = [] {};
-    std::function<void(ConditionList*)> add_remedies = [](ConditionList*) {};
+    std::optional<v1::MemberSetup> setup = std::nullopt;
   };
   using Answered = absl::AnyInvocable<void(absl::Status, v1::OverviewResponse)>;
 
@@ -85,8 +86,17 @@ class Overview {
   uint64_t BootstrapId() const;
   void Collect(const v1::OverviewRequest& request, Answered done);
   void AskPeer(v1::MemberOverview* listed, const std::shared_ptr<Question>& question);
+  void AskOwnAddress(const membership::Member& self, const std::shared_ptr<Question>& question);
+  void CountReply(Question& question);
   void Answer(Question& question);
+  // Returns this member's entry if the cluster has others, and lists none of the peer URLs in this
+  // member's settings. Otherwise null.
+  const membership::Member* ListedElsewhere() const;
+  void ReportAddress(base::Conditions* out) const;
   void AddLinks(v1::Vitals* vitals) const;
+  void AddCommittedEntries(v1::Vitals* vitals) const;
+  // Gives each member the setup that it has told last.
+  void AddSetups(v1::OverviewResponse* overview);
   // Sets `since` on the conditions that lack it. `onsets` remembers those times between calls.
   void Date(ConditionList* conditions, Onsets* onsets) const;
 
@@ -98,6 +108,8 @@ class Overview {
   Onsets own_onsets_;
   Onsets cluster_onsets_;
   std::map<uint64_t, Reach> reaches_;
+  std::map<uint64_t, v1::MemberSetup> setups_;
+  bool answers_at_listed_address_ = false;
   ClusterFacts facts_;
   v1::OverviewResponse last_;
   absl::Duration next_round_;     // infinite while one is under way

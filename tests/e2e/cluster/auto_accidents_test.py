@@ -47,14 +47,12 @@ class AccidentCase(AutoCase):
 class LeftoverTest(AccidentCase):
     def test_a_machine_that_ran_alone_stops_serving_and_keeps_its_files(self):
         *others, m = members = self.found(self.planned(3))
+        kill(*others)
         wipe(m)
         m.args += ["--initial-cluster-state=new", f"--initial-cluster={m.name}={m.peer_url}"]
         self.ask(m.start(), lambda client: client.put(b"own", b"write"))
         m.terminate()
-        m.args.pop()
-        self.await_condition(m.start(), "other_cluster")
-        m.args.pop()
-        kill(*members)
+        del m.args[-2:]
         self.await_ready(m.launch())
         launch(*others)
         self.assert_waits(m, LEFTOVER)

@@ -27,6 +27,7 @@ SLOW = "--slow" in sys.argv
 BUMP = 1_000_000_000
 _DECISIVE = ("sync", "rename")
 GIVEN_UP = "has given up its failover"
+RESTART = "restart all clients"
 
 
 class FailoverCase(AutoCase):
@@ -57,6 +58,9 @@ class FailoverCase(AutoCase):
         done = utl("failover", *flags, "--", *m.command()[1:])
         self.assertEqual(done.returncode, code, done)
         return done.stdout + done.stderr
+
+    def diagnosis(self, m):
+        return utl("doctor", "--endpoints", m.endpoint).stdout
 
     def assert_refused(self, m, reason):
         files = digest(m.data_dir)
@@ -98,6 +102,7 @@ class CommandTest(FailoverCase):
         self.assertIn("most writes: the archive", said)
         self.assertIn(f"last revision: {had}\n", said)
         self.assert_serves_alone(stale.launch(), had + BUMP)
+        self.assertNotIn(RESTART, said + stale.log_text() + self.diagnosis(stale))
         self.assert_refused(fresh, "belongs to a newer cluster")
 
         self.await_archived(stale, had + BUMP)
@@ -112,8 +117,10 @@ class CommandTest(FailoverCase):
         voter, standby = members = self.found(self.site(1))
         had = self.write(*members)
         kill(*members)
-        self.fail_over(standby)
+        self.assertIn(RESTART, self.fail_over(standby))  # the voter may have failed over before
         self.assert_serves_alone(standby.launch(), had + BUMP)
+        self.assertIn(RESTART, standby.log_text())
+        self.assertIn(RESTART, self.diagnosis(standby))
         self.assert_waits(voter.launch(), "etcddutl set-aside")
         kill(*members)
         self.assert_waits(voter.launch(), "When the majority is lost")

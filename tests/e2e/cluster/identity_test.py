@@ -66,7 +66,13 @@ class IdentityTest(repair_case.RepairCase):
         self.wipe(a, b)
         self.start_together(a, b)
         self.assertNotEqual(self.saved_id(a), former)
-        self.assertEqual(self.assert_stays_out(c.launch(), a), [b"k"])
+        c.launch()
+        for m in a, b:
+            self.await_text(m, "knows this member from another cluster")
+        self.await_text(c, MISMATCH)
+        c.kill()
+        c.args = [*c.args, "--force-new-cluster"]
+        self.assertEqual(self.clients[c.start()].value(b"k"), b"v")
 
     def test_two_empty_disks_do_not_merge_with_the_third(self):
         self.assert_survives_two_empty_disks(*self.serving(3).members)

@@ -2,6 +2,8 @@
 """Every view of the console, in a real browser, against a cluster of three."""
 
 import gzip
+import json
+import re
 
 from selenium.webdriver.common.keys import Keys
 
@@ -9,6 +11,7 @@ import logins
 import own_network
 from browser import Browser
 from console_case import ConsoleCase, console_url, field, kubernetes_object
+from doctor_case import utl
 
 FLAGS = ("--enable-console", "--console-allow-changes", "--bcrypt-cost", "4")
 MARKUP = b"<script>document.title='ran'</script><img src=x onerror=alert(1)>\"'&amp;"
@@ -87,6 +90,21 @@ class BrowserTest(ConsoleCase):
         page.until("both crashes", lambda: page.texts("td:nth-child(4) .badge") == ["1", "1"])
         self.assertEqual([e for e in page.errors() if "net::ERR_" not in e], [])
 
+    def test_without_a_quorum_the_overview_says_that_first_and_has_the_commands_of_doctor(self):
+        self.open()
+        page = self.browser
+        for other in self.members.members:
+            if other is not self.served_by:
+                other.kill()
+        page.until("the headline", lambda: "".join(page.texts(".verdict.bad h1")).startswith(
+            "There is no quorum. Requests fail"))
+        report = json.loads(
+            utl("doctor", "-w", "json", "--endpoints", self.served_by.endpoint).stdout)
+        remedy, = (one["remedy"] for one in report["conditions"] if one["name"] == "no_quorum")
+        commands = re.findall("`([^`]+)`", remedy)
+        self.assertIn("etcddutl failover", commands[-1])
+        page.until(commands, lambda: set(commands) <= set(page.texts(".verdict code")))
+
     def test_the_overview_shows_the_answers_of_doctor_and_a_standby(self):
         auto = "--initial-cluster-state=auto"
         self.open(flags=(*FLAGS, auto, "--leader-priority=37"))
@@ -125,6 +143,10 @@ class BrowserTest(ConsoleCase):
         page.until("the member's order", lambda: page.texts(".verdict strong") ==
                    ["Cluster: Slow.", "m1, ff: Unsure.", "m1: Full."])
         shows({**base, "summary": "Hard to say.", "conditions": [unsure]}, "unknown", "Hard to say")
+        cut_off = {**base, "conditions": [{**unsure, "name": "no_quorum"}]}
+        shows({**cut_off, "summary": "Alone."}, "unknown", "There is no quorum. Alone.")
+        shows({**cut_off, "summary": "Led.", "leader": "255"}, "unknown", "Led.")
+        self.assertNotIn("There is no quorum.", page.text())
         for answer, why in ((base, "older etcdd"),
                             ({"error": {"code": 14, "message": "no"}}, "request failed"),
                             (None, "no recent answer")):

@@ -34,12 +34,23 @@ class Remedies:
         said = self.ctl(f"etcddutl doctor -w json 2>/dev/null | grep '\"{name}\"'", m)
         return next(one["remedy"] for one in json.loads(said)["conditions"] if one["name"] == name)
 
+    def advice_with(self, words, m):
+        """Waits for a detail or a remedy of doctor with these words."""
+        said = self.ctl(f"etcddutl doctor -w json 2>/dev/null | grep -F {shlex.quote(words)}", m)
+        return next(text for one in json.loads(said)["conditions"]
+                    for text in (one["detail"], one["remedy"]) if words in text)
+
+    def await_restorable(self, m):
+        self.ctl("etcddutl doctor -w json 2>/dev/null | grep '\"conditions\"' | grep -v "
+                 "-e backup_not_restorable -e backup_left_behind -e backup_not_checked", m)
+
     def fail_over(self, survivor):
         """Returns the revision of its first write."""
         for m in self.members:
             if m is not survivor:
                 self.stop(m)
-        self.follow(survivor, self.remedy_of("no_quorum", survivor), "On that member's machine, ")
+        remedy = self.advice_with("On that member", survivor)  # once it has lost its leader
+        self.follow(survivor, remedy, "On that member's machine, ")
         self.write(survivor)
         return self.header(survivor)["revision"]
 
@@ -168,11 +179,59 @@ class WithoutAuto(Remedies):
 
 
 class WholeListTest(WithoutAuto, setups.SetupCase):
-    pass
+
+    def test_save_timeline_and_restore_timeline_and_delete_timeline(self):
+        self.form(1)
+        m, = self.members
+        self.await_archive(m)
+        self.stop(m)
+        m.do(f"rm -r {shlex.quote(self.data_dir)}")
+        self.start(m)
+        remedy = self.advice_with("its real backup", m)
+        self.follow(m, remedy, "To save the other timeline's data, ")
+        self.assertIn("whole", m.do("etcddutl check ./*.db"))
+
+        # The member, too, must be told which timeline to restore. It names its own flag for that.
+        m.insist(f"etcddutl backup list {self.archive} | grep -c 'to revision' | grep -x 2")
+        self.stop(m)
+        flags = dict(m.flags)
+        m.flags |= {"data-dir": "/var/lib/other/data", "initial-cluster-state": "auto",
+                    "backup-restore-if-empty": "true"}
+        self.start(m)
+        self.assertIn("Choose with --backup-restore-timeline ", self.said(m, "several clusters"))
+        m.flags = flags
+
+        self.follow(m, remedy, "its real backup: ")
+        self.follow(m, self.advice_with("delete-timeline", m), "wrote that timeline, ")
+        self.await_restorable(m)
+        self.assert_one_cluster()
 
 
 class KubeadmTest(WithoutAuto, setups.KubeadmSetup):
-    pass
+
+    def empty_first_member(self):
+        """It lists only itself, and so creates a cluster. Returns what it says to that."""
+        self.form(3)
+        m = self.members[0]
+        self.stop(m)
+        m.do(f"rm -r {shlex.quote(self.data_dir)}")
+        self.start(m)
+        return self.said(m, "To serve this data instead")
+
+    def test_join_again_after_it_has_created_an_empty_cluster(self):
+        said = self.empty_first_member()
+        m, *others = self.members
+        self.follow(m, said, JOIN, others)
+        self.assert_one_cluster()
+
+    def test_delete_mark_to_keep_the_empty_cluster(self):
+        said = self.empty_first_member()
+        m, *others = self.members
+        for other in others:
+            self.stop(other)
+        self.follow(m, said, "stop that cluster for good, ")
+        self.members, self.keys = [m], set()
+        self.assert_one_cluster()
 
 
 class InitTest(Remedies, setups.InitSetup):
@@ -202,6 +261,69 @@ class InitTest(Remedies, setups.InitSetup):
         for m in self.members:
             self.start(m)
         self.follow(m, self.said(m, "holds a backup"), "if those are lost, ")
+        self.assert_one_cluster()
+
+    def test_start_with_unused_archive_and_start_without_restore(self):
+        self.form(1)
+        m, = self.members
+        self.await_archive(m)
+        self.lose_disk(m)
+        self.start(m)
+        self.follow(m, self.said(m, "holds a backup"), "For an empty cluster, ")
+        self.keys.clear()
+        self.assert_one_cluster()
+
+        self.lose_disk(m)
+        self.change(m, "backup-url", self.unused_archive())
+        self.change(m, "backup-restore-if-empty", "true")
+        self.start(m)
+        self.follow(m, self.said(m, "first install"), "On a first install, ")
+        self.keys.clear()
+        self.assert_one_cluster()
+
+    def test_list_all_members_to_find_the_survivor(self):
+        self.form(3)
+        *empty, survivor = self.members
+        self.fail_over(survivor)
+        for m in empty:
+            self.lose_disk(m)
+            self.list_members(m, empty)
+            self.start(m)
+        for m, said in [(m, self.said(m, "dials this one")) for m in empty]:
+            self.follow(m, said, "To join it, ")
+        self.assert_one_cluster()
+
+    def test_update_address(self):
+        self.form(3)
+        m, *others = self.members
+        old, new = (f"https://{m.ip}:{port}" for port in (2380, 2390))
+        self.stop(m)
+        self.change(m, "listen-peer-urls", f"{old},{new}")
+        self.change(m, "initial-advertise-peer-urls", new)
+        self.change(m, "initial-cluster", ",".join(
+            [f"{m.name}={new}", *(f"{a.name}=https://{a.ip}:2380" for a in others)]))
+        self.start(m)
+        self.follow(m, self.advice_with("member update", m), "peer-urls, or ", others)
+        self.ctl(f"etcdctl member list | grep {new}", m)
+        self.assert_one_cluster()
+
+    def test_list_lost_writes_and_put_back_and_accept_loss(self):
+        self.form(1)
+        m, = self.members
+        self.await_archive(m)
+        self.stop(m)
+        m.do("cp -a /var/lib/etcdd /var/lib/image")
+        self.start(m)
+        self.write(m)
+        self.await_archive(m)
+        self.lose_disk(m)
+        m.do("cp -a /var/lib/image/. /var/lib/etcdd")
+        self.start(m)
+        remedy = self.advice_with("lost-writes", m)
+        self.assertIn("key1", self.follow(m, remedy, "that this cluster lacks, "))
+        self.follow(m, remedy, "To fetch the writes, ")
+        self.follow(m, remedy, "on a member's machine: ")
+        self.await_restorable(m)
         self.assert_one_cluster()
 
 

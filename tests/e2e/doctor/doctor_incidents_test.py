@@ -115,7 +115,8 @@ class IncidentsTest(unittest.TestCase):
         m3.do(restore)
         for m in self.members:
             m.do("systemctl start --no-block etcdd")
-        for command in commands_in(self.first("two_clusters", f"{m3.ip}:2379 has no quorum")):
+        # While m3 starts, doctor reads only its metrics, which tell neither origin nor setup.
+        for command in commands_in(self.first("two_clusters", f"{m3.ip}:2379 has no quorum; at ")):
             m3.do(command)
         remedy = self.first("backup_left_behind")
         self.assertNotIn("--put-back", remedy)
@@ -161,7 +162,7 @@ class IncidentsTest(unittest.TestCase):
         start, = commands_in(self.first("member_unreachable", "follow the remedy of no_quorum"))
         for m in lost:
             m.do(start)
-        report = self.report_where(lambda said: "no_quorum" in names(said))
+        report = self.report_where(lambda said: "`etcddutl failover " in str(said))
         remedy = report["conditions"][names(report).index("no_quorum")]["remedy"]
         for command in commands_in(remedy):
             survivor.do(command)

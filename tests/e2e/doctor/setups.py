@@ -10,7 +10,13 @@ from manual import machine, reader
 
 TICKS = {"heartbeat-interval": 50, "election-timeout": 500, "backup-upload-interval": "100ms"}
 STEP = re.compile("run `([^`]+)`|stop the member|start the member|put the variables that it prints|"
-                  "restart all members with --backup-restore-if-empty")
+                  "list all members in its --initial-cluster|repeat that command with --put-back|"
+                  "restart all members (?P<how>with|without|with an unused) --(?P<flag>[a-z-]+)|"
+                  r"stop all members, and restore them with (?P<timeline>--timeline \S+)")
+# What a repeated command answers if its first attempt has timed out, but succeeded.
+# Without its line end, the second text would also match a learner that has not caught up.
+IS_DONE = {"member remove": "member not found",
+           "member promote": "can only promote a learner member\n"}
 
 
 def variable(flag):
@@ -56,6 +62,14 @@ class SetupCase(unittest.TestCase):
     def change(self, m, flag, value):
         m.flags[flag] = value
 
+    def list_members(self, m, listed):
+        self.change(m, "initial-cluster",
+                    ",".join(f"{a.name}={self.scheme}://{a.ip}:2380" for a in listed))
+
+    def unused_archive(self):
+        return "file://" + self.desk.do(
+            "d=$(mktemp -d -p /mnt) && chown etcdd $d && echo $d").strip()
+
     def start(self, m):
         m.log = m.start("etcdd " + self.flags_of(m))
 
@@ -64,12 +78,12 @@ class SetupCase(unittest.TestCase):
             m.end()
 
     def ctl(self, command, *through):
-        """Repeats it until it succeeds. A removal that has timed out may have happened."""
+        """Repeats it until it succeeds."""
         urls = ",".join(f"{self.scheme}://{m.ip}:2379" for m in through)
         over = member.deadline()
         while True:
             code, said = self.desk.run(f"ETCDCTL_ENDPOINTS={urls} {command}")
-            if code == 0 or "member remove" in command and "member not found" in said:
+            if code == 0 or any(one in command and IS_DONE[one] in said for one in IS_DONE):
                 return said
             self.assertFalse(over(), said + "".join(m.last_log_lines() for m in self.members))
 
@@ -119,20 +133,39 @@ class SetupCase(unittest.TestCase):
                 members = self.ctl("etcdctl member list", *others)
                 listed = re.search(rf"(?m)^(\w+), .*{m.ip}:", members)
                 printed = self.ctl(step[1].replace(" ID", f" {listed and listed[1]}"), *others)
+                if "member add" in step[1]:
+                    self.write(others[0])  # the quorum must not need the new member yet
+            elif "lost-writes" in (step[1] or ""):  # doctor has given it the workstation's files
+                self.listing = step[1]
+                printed = self.desk.do(self.listing)
+            elif step[0].startswith("repeat"):
+                printed = self.desk.do(self.listing + " --put-back")
+            elif "delete-timeline" in (step[1] or ""):
+                printed = m.do(step[1] + " --force")  # in place of two minutes' wait
             elif step[1]:
                 command = step[1].replace("-- FLAGS", self.settings_of(m))
                 printed = m.do(command.replace(" NEW", " /var/lib/saved"))
             elif step[0].startswith("put"):
                 for name, value in re.findall(r'(?m)^ETCD_(\w+)="(.*)"', printed):
                     self.change(m, name.lower().replace("_", "-"), value)
-            elif step[0].startswith("restart"):
-                for one in self.members:
-                    self.stop(one)
-                    self.change(one, "backup-restore-if-empty", "true")
-                    self.start(one)
+            elif step[0].startswith("list"):
+                self.list_members(m, self.members)
+            elif step["flag"]:
+                self.restart_all(step["how"], step["flag"])
+            elif step["timeline"]:
+                self.stop(m)
+                m.do(f"etcddutl restore {self.archive} {step['timeline']} {self.restore_flags(m)}")
+                self.start(m)
             else:
                 (self.stop if step[0].startswith("stop") else self.start)(m)
         return printed
+
+    def restart_all(self, how, flag):
+        value = {"with": "true", "without": "false"}.get(how) or self.unused_archive()
+        for one in self.members:
+            self.stop(one)
+            self.change(one, flag, value)
+            self.start(one)
 
 
 class KubeadmSetup(SetupCase):

@@ -28,10 +28,10 @@ _ETCD_ONLY = {"3.5": ("--experimental-corrupt-check-time", "1s"),
               "3.7": ("--corrupt-check-time", "1s", *_SHORT_LOG)}
 
 
-def program(release):
+def program(release, name="etcd"):
     """The program of that release, built if need be."""
     script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "build_etcd.sh")
-    return subprocess.run([script, release], stdout=subprocess.PIPE, encoding="utf-8",
+    return subprocess.run([script, release, name], stdout=subprocess.PIPE, encoding="utf-8",
                           check=True).stdout.strip()
 
 

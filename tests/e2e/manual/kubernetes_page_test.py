@@ -120,6 +120,16 @@ class KubernetesPageTest(NodesTest):
             self.roll_back_member(node)
         self.await_all("later", "etcd")
 
+    def test_a_lost_quorum(self):
+        self.change_to_etcdd()
+        first, survivor, third = self.nodes
+        self.fail_over(survivor, first, third)
+        first.do("rm -r /var/lib/etcd/member")  # its manifest lists only itself
+        for node in first, third:
+            self.replace_member(node, after_failover=True)
+        self.await_all("first", "etcdd")
+        self.assertEqual(survivor.do("etcdctl member list").count(", false"), 3)
+
     def await_archive(self):
         first = self.nodes[0]
         revision = json.loads(first.do(f"etcdctl get {KEY} -w json"))["header"]["revision"]
@@ -161,6 +171,10 @@ class KubernetesPageTest(NodesTest):
         self.await_archive()
         self.restore(*self.nodes, time=time)
         self.await_all("first", "etcdd")
+
+        self.await_archive()
+        self.fail_over(*self.nodes, has_archive=True)
+        self.assert_value(first, KEY, "first")
 
     def test_final_change_restore_and_back_by_a_backup(self):
         first = self.nodes[0]

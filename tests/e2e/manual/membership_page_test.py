@@ -54,6 +54,26 @@ class MembershipPageTest(reader.PageTest):
         await_voters(desk, "m1", "m2", "m3")
         self.assert_value(desk, "greeting", "hello", "https://10.0.0.3:2379")
 
+    def test_all_addresses_change(self):
+        desk, *members = self.init_cluster()
+        for m in members:
+            self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
+        for m in members:
+            m.renumber(f"10.0.0.1{m.name[1]}")
+        for step in self.below("Change a member's address"):
+            for m in members:
+                desk.do(step.text.replace("m1", m.name).replace("10.0.0.11", m.ip))
+            step.used = True
+        self.follow(self.below("When the majority is lost"), desk)
+        desk.do(". cluster/admin/etcdctl.env")
+        for m in members[1:]:
+            set_aside, apply = self.changed("Replace a member", "m3", m.name)
+            self.follow(set_aside, desk)
+        self.follow(apply, desk)
+        await_voters(desk, "m1", "m2", "m3")
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.13:2379")
+        desk.insist("etcddutl doctor")
+
     def test_a_member_waits(self):
         desk, _ = self.machine("desk"), self.machine("m1")
         desk.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2 && touch a.deb && "

@@ -38,7 +38,7 @@ class MigrationPageTest(reader.PageTest):
 
     def test_rolling_and_back_member_by_member(self):
         self.follow(self.below("Rolling migration"), self.desk)
-        ask, *replace = self.below("Roll back to etcd")
+        ask, *replace, promote = self.below("Roll back to etcd")
         for _ in self.members:
             self.follow(ask, self.desk)
             step = self.await_step("member remove", "--back")
@@ -52,6 +52,9 @@ class MigrationPageTest(reader.PageTest):
                 self.follow(dataclasses.replace(command, text=text.replace("ID", member_id)),
                             self.desk)
                 command.used = True
+            step = self.await_step("member promote", "--back")
+            self.desk.insist(promote.text.replace("ID", re.search(r"promote (\w+)`", step)[1]))
+            promote.used = True
             self.assert_greeting("hello", [m])
         self.await_step("All members run etcd. It is done", "--back")
 

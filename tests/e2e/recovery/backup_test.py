@@ -117,6 +117,7 @@ class RestoreTest(backup_case.BackupTest):
         self.until("a put", lambda: client.put(b"after", b"x"))
         listed = client.MemberList(api.message("MemberListRequest")()).members
         self.assertEqual([list(m.peerURLs) for m in listed], [[new.peer_url]])
+        self.assertIn("restart all clients", new.log_text())
 
     def test_a_cluster_from_one_backup(self):
         origin = self.member().start()

@@ -95,11 +95,22 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
         shutil.move(self.path("image"), one.data_dir)
         report = self.report_where(lambda said: "lost-writes" in str(said), one.start())
         self.assertIn("restart all clients", str(report))
+        self.assertIn("restart all clients", one.log_text())
         self.tool("backup", "lost-writes", self.url, "--put-back", "--endpoints", one.endpoint)
         self.assertEqual(self.follow_remedy(one, "backup_not_restorable"),
                          ["lost-writes", "accept-loss"])
         self.is_green(one)
         self.assertEqual(self.keys(one), {b"old", b"later"})
+
+    def test_a_new_name_is_no_rollback(self):
+        one = self.archiving()
+        self.put(one, b"old")
+        one.terminate()
+        renamed = self.archiving("--name", "renamed", data_dir=one.data_dir)
+        self.assertIn("has all writes", self.warns(renamed, "backup_not_restorable"))
+        self.assertNotIn("restart all clients", str(self.doctor(renamed)) + renamed.log_text())
+        self.assertEqual(self.follow_remedy(renamed, "backup_not_restorable"), ["accept-loss"])
+        self.is_green(renamed)
 
     def test_an_archive_on_the_members_own_disk_is_reported(self):
         one = self.archiving()

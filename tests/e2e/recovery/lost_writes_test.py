@@ -113,6 +113,43 @@ class ArchiveTest(LostCase):
         self.assertIn("shares no write",
                       self.lost(self.url, "--timeline", self.old_name, "--put-back", code=1))
 
+    def test_after_a_restore_and_a_failover_only_a_flag_chooses_what_the_restore_has_left(self):
+        client = self.branch()
+        wanted = pairs(client)
+        self.shipped(client)
+        self.new.terminate()
+        self.new = self.archiving(OFTEN, *BUMP, data_dir=self.new.data_dir)
+        said = self.lost(self.url, "--put-back")
+        self.assertIn(f"timeline {self.new_name} ends", said)
+        self.assertIn(f"timeline {self.old_name} was not read", said)
+        self.assertEqual(self.actions(self.url, "--timeline", self.old_name)["deleted"], "delete")
+        self.tool("backup", "accept-loss", self.url)
+        self.assertRegex(self.lost(self.url), f"^timeline {self.new_name} ends(?!(.|\n)*Warning)")
+        self.tool("backup", "delete-timeline", self.url, "--timeline", self.new_name, "--force",
+                  "--yes")
+        self.assertIn("Choose the old one", self.lost(self.url, "--put-back", code=1))
+        self.assertEqual(pairs(self.client(self.new)), wanted)
+
+    def test_so_it_is_if_the_restored_cluster_has_uploaded_nothing(self):
+        client = self.client(old := self.archiving(OFTEN))
+        revision = write_shared(client)
+        delete(client, "deleted")
+        self.shipped(client)
+        old.terminate()
+        self.tool("backup", "restore", self.url, "--revision", revision,
+                  "--data-dir", old.data_dir, "--set-aside-old-data")
+        restored = self.member(data_dir=old.data_dir).start()
+        self.client(restored).MemberAdd(api.message("MemberAddRequest")(  # for the failover to lose
+            peerURLs=[f"http://{restored.host}:{member.free_port()}"], isLearner=True), timeout=20)
+        restored.terminate()
+        self.new = self.member(*BUMP, data_dir=old.data_dir).start()
+        self.assertIn("Choose the old one", self.lost(self.url, "--put-back", code=1))
+        self.new.terminate()
+        self.new = self.archiving(OFTEN, data_dir=old.data_dir)
+        self.assertIn("Choose the old one", self.lost(self.url, "--put-back", code=1))
+        self.assertEqual(self.actions(self.url, "--timeline", self.timelines()[0]["name"]),
+                         {"deleted": "delete"})
+
     def test_without_a_bump_the_archive_has_the_compacted_deletions(self):
         client = self.branch("--keep-revision")
         client.compact(revision_of(client))

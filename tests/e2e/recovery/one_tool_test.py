@@ -155,6 +155,24 @@ class RestoreTest(SettingsCase):
         for source in file, self.url:
             self.assertIn("restart all clients", self.tool("restore", source, *bare, "--dry-run"))
 
+    def test_the_command_the_log_and_doctor_agree_whether_revisions_may_repeat(self):
+        file = self.snapshot(2)
+        self.m.terminate()
+        in_place = ("--data-dir", self.data, "--set-aside-old-data")
+        bump = ("snapshot", "restore", file, "--mark-compacted", "--bump-revision")
+        for may_repeat, words in (
+                (False, ("restore", self.url, *in_place, "--yes")),
+                (True, (*bump, 2 * 10**9, *in_place)),  # the restore above has gone as far
+                (False, (*bump, 3 * 10**9, *in_place)),
+                (True, ("restore", self.url, *in_place, "--yes", "--keep-revision")),
+                (True, (*bump, 10**9, "--data-dir", self.path("new")))):
+            said = self.tool(*words)
+            m = self.member(data_dir=words[words.index("--data-dir") + 1]).start()
+            texts = said, m.log_text(), self.tool("doctor", "--endpoints", m.endpoint)
+            self.assertEqual(["restart all clients" in text for text in texts], [may_repeat] * 3,
+                             words)
+            m.terminate()
+
     def test_a_snapshot_goes_above_restored_data_that_only_other_members_have_served(self):
         restore = ("restore", self.snapshot(2), "--data-dir", self.path("new"), "--yes")
         first, second = (self.tool(*restore, "-w", "json")["raisedTo"] for _ in range(2))
@@ -204,7 +222,7 @@ class RestoreTest(SettingsCase):
         auto = "--initial-cluster-state=auto"
         waiting = self.member(auto, data_dir=self.data)
         waiting.launch()
-        self.until("its reason", lambda: "member.replaced.1. Stop" in waiting.log_text())
+        self.until("its reason", lambda: "replaced.1, which may be" in waiting.log_text())
         waiting.kill()
         restored = self.archiving(auto, "--backup-restore-if-empty", data_dir=self.data)
         self.assertEqual(self.client(restored).value(b"/app/k"), b"second")
@@ -250,10 +268,13 @@ class EnvFileTest(SettingsCase):
             process = self.launch(*undo)
             self.assertIn(error, process.communicate()[1])
             self.assertNotEqual(process.returncode, 0)
-        for text in "", "kind: Pod", "name: a\nlisten-client-urls: http://127.0.0.1:1":
+        for text in ("", "kind: Pod", "name: a\nlisten-client-urls: http://127.0.0.1:1",
+                     "scope: shop\nname: pg1\netcd3:\n  hosts: a:1"):
             file.write_text(text, "utf-8")
             process = self.launch(*undo[:-2], "--config-file", file)
             self.assertRegex(process.communicate()[1], "no endpoint|would not start")
+        file.write_text(f"Advertise-Client-URLs: http://{self.m.endpoint}", "utf-8")
+        self.assertIn("/app/", self.tool("du", "--config-file", file))
         of_member = pathlib.Path(self.path("env")).read_text("utf-8")
         file.write_text(of_member + "ETCDCTL_ENDPOINTS=127.0.0.1:1\n", "utf-8")
         self.tool("undo", "--prefix", "/app/", "--time", self.time, "--dry-run", *undo[-2:])

@@ -98,6 +98,7 @@ class SalvageTest(ProcessesTest):
         new, report = self.salvaged(m)
         self.assertTrue(report["complete"] and report["rebuilt"], report)
         self.assertEqual((report["revision"], self.keys(new)), (191, 190))
+        self.assertNotIn("restart all clients", str(report) + new.log_text())
 
     def test_only_the_wal_is_left(self):
         m = self.killed()
@@ -111,6 +112,8 @@ class SalvageTest(ProcessesTest):
         self.damage_table(m)
         new, report = self.salvaged(m)
         self.assertGreater(report["revision"], 1000)
+        self.assertIn("restart all clients", str(report["warnings"]))
+        self.assertIn("restart all clients", new.log_text())
         self.assertIn("revisions", report["lost"][-1]["lost"])
         found = self.keys(new)
         self.assertLess(found, 190)

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "server/base/crc32c.h"
 #include "server/base/random.h"
 #include "server/consensus/wal_writer.h"
 #include "tests/raft/memory_storage.h"
@@ -312,6 +313,26 @@ TEST_F(LogStorageTest, ALeaderWakesTheWalThreadOnlyForASync) {
   EXPECT_FALSE(wakes_thread());
   writer.RequestSync();
   EXPECT_TRUE(wakes_thread());
+}
+
+TEST_F(LogStorageTest, SamplesOfItsTermsSurviveARestartAndFollowACut) {
+  using Samples = std::vector<EntrySample>;
+  const auto request = [this](uint64_t index, uint64_t term) {
+    std::vector<raft::Entry> entries;
+    EXPECT_TRUE(storage_->Entries(index, index + 1, 0, &entries).ok());
+    return EntrySample{index, term, base::Crc32c(0, entries.at(0).data.view())};
+  };
+  Append(1, 4, /*term=*/2);
+  Append(5, 1, /*term=*/3, /*bytes=*/0);
+  Append(6, 4, /*term=*/3);
+  const Samples all = {request(1, 2), {4, 2}, {5, 3}, request(6, 3), {8, 3}};
+  EXPECT_EQ(storage_->SampleTerms(/*last=*/8, /*terms_max=*/9), all);
+  Restart(0);
+  EXPECT_EQ(storage_->SampleTerms(8, 9), all);
+  EXPECT_EQ(storage_->SampleTerms(5, 1), (Samples{{5, 3}}));
+  EXPECT_EQ(storage_->SampleTerms(3, 1), (Samples{request(1, 2), {3, 2}}));
+  Append(6, 1, /*term=*/3, /*bytes=*/50);
+  EXPECT_EQ(storage_->SampleTerms(6, 1), (Samples{{5, 3}, request(6, 3)}));
 }
 
 }  // namespace

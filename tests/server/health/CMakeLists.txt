@@ -1,1 +1,1 @@
-etcdd_test(NAME health_report_test SOURCES report_test.cc DEPENDS etcdd_health)
+etcdd_test(NAME health_report_test SOURCES remedies_test.cc report_test.cc DEPENDS etcdd_health)

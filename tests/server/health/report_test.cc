@@ -1,4 +1,6 @@
+#include <array>
 #include <cstdint>
+#include <initializer_list>
 #include <string>
 
 #include "gtest/gtest.h"
@@ -46,6 +48,28 @@ class HealthReportTest : public ::testing::Test {
       const auto id = static_cast<uint64_t>(replies_.members_size()) + 1;
       replies_.add_members()->set_id(id);
     }
+  }
+  // Each entry has an index, a term and a checksum.
+  void SetLog(int id, std::initializer_list<std::array<uint32_t, 3>> entries) {
+    VitalsOf(id).clear_committed_entries();
+    for (const auto& [index, term, checksum] : entries) {
+      v1::CommittedEntry& entry = *VitalsOf(id).add_committed_entries();
+      entry.set_index(index);
+      entry.set_term(term);
+      entry.set_checksum(checksum);
+    }
+  }
+  void SetApplied(int id, uint64_t index, int64_t revision) {
+    VitalsOf(id).set_applied_index(index);
+    VitalsOf(id).set_applied_revision(revision);
+  }
+  v1::MemberSetup& SetupOf(int id) { return *replies_.mutable_members(id - 1)->mutable_setup(); }
+  std::string RemedyOf(base::ConditionKind kind) const {
+    const v1::OverviewResponse report = Report();
+    for (const v1::Condition& each : report.conditions()) {
+      if (IsKind(each, kind)) return each.remedy();
+    }
+    return "no such condition";
   }
   v1::OverviewResponse Report() const {
     v1::OverviewResponse report = replies_;
@@ -201,6 +225,92 @@ TEST_F(HealthReportTest, SilenceGivesNoFacts) {
   EXPECT_FALSE(facts.Of(4).is_behind);
   EXPECT_TRUE(facts.Of(2).backup_retention.has_value());
   EXPECT_FALSE(facts.Of(4).backup_retention.has_value());
+}
+
+constexpr char kAllDiverged[] = "members_diverged members_diverged members_diverged ";
+
+TEST_F(HealthReportTest, AMemberThatLagsOrHasCompactedHasNotDiverged) {
+  SetLog(1, {{5, 2, 0}, {6, 2, 77}, {10, 2, 0}, {11, 4, 0}, {12, 4, 88}, {30, 4, 0}});
+  SetLog(2, {{5, 2, 0}, {6, 2, 77}, {8, 2, 0}});
+  SetLog(3, {{12, 4, 0}, {13, 4, 99}, {40, 4, 0}});
+  SetApplied(1, 30, 20);
+  SetApplied(2, 8, 3);
+  SetApplied(3, 31, 20);
+  EXPECT_EQ(Order(), "");
+}
+
+TEST_F(HealthReportTest, AnotherTermAtACommittedIndexIsADivergence) {
+  SetLog(1, {{5, 2, 0}, {30, 2, 0}});
+  for (const int id : {2, 3}) SetLog(id, {{5, 2, 0}, {10, 2, 0}, {11, 3, 0}, {20, 3, 0}});
+  SetApplied(1, 30, 21);
+  v1::OverviewResponse report = replies_;
+  Diagnose(/*due_index=*/30, &report);
+  EXPECT_FALSE(HasCondition(report, kMemberBehind));
+  EXPECT_EQ(report.conditions(0).detail(), "at revision 21, with other data than 2, 3");
+  EXPECT_EQ(report.summary(), "Members hold different data. No member may fail.");
+  EXPECT_EQ(report.answers().restore().verdict(), v1::Answer::NOT_CHECKED);
+  EXPECT_EQ(Order(), kAllDiverged);
+}
+
+TEST_F(HealthReportTest, SoIsOtherDataAtTheSameIndexAndTerm) {
+  for (const int id : {1, 2, 3}) {
+    SetLog(id, {{11, 3, 0}, {12, 3, id == 1 ? 77U : 88U}, {20, 3, 0}});
+    SetApplied(id, 20, 9);
+  }
+  EXPECT_EQ(Order(), kAllDiverged);
+}
+
+TEST_F(HealthReportTest, SoIsAnotherRevisionUnlessTheMemberIsKnownToBeCorrupt) {
+  for (const int id : {1, 2, 3}) SetApplied(id, 20, id == 3 ? 8 : 9);
+  EXPECT_EQ(Order(), kAllDiverged);
+  Add(kStandbyCorrupt, 3);
+  EXPECT_EQ(Order(), "standby_corrupt ");
+}
+
+TEST_F(HealthReportTest, AChangedAddressExplainsTheLinksThatFail) {
+  Add(kAddressChanged, 3);
+  SetupOf(3).add_peer_urls("http://new:2380");
+  EXPECT_EQ(Order(), "") << "the others reach it";
+  VitalsOf(1).mutable_links(1)->set_error("refused");
+  VitalsOf(2).mutable_links(0)->set_dial_error("refused");
+  EXPECT_EQ(Order(), "address_changed ");
+  EXPECT_EQ(Report().failures_tolerated(), 0U);
+  EXPECT_TRUE(RemedyOf(kAddressChanged)
+                  .ends_with("`etcdctl member update 3 --peer-urls=http://new:2380`."));
+}
+
+TEST_F(HealthReportTest, TheStepsOfAFailoverFitTheSetupThatEachSurvivorHasTold) {
+  AddSilentVoters(3);
+  EXPECT_EQ(RemedyOf(kNoQuorum).find('`'), std::string::npos);
+  SetupOf(1).set_is_service(true);
+  EXPECT_NE(RemedyOf(kNoQuorum).find("If you choose 1, on its machine, run `systemctl stop"),
+            std::string::npos);
+  EXPECT_EQ(RemedyOf(kNoQuorum).find("FLAGS"), std::string::npos);
+  SetupOf(2).set_is_service(false);
+  SetupOf(3).set_is_service(false);
+  EXPECT_NE(RemedyOf(kNoQuorum).find("If you choose 2 or 3, on its machine, stop the member"),
+            std::string::npos);
+  SetupOf(1).set_is_service(false);
+  EXPECT_NE(RemedyOf(kNoQuorum).find("On that member's machine, stop"), std::string::npos);
+}
+
+TEST_F(HealthReportTest, AMemberThatHasALeaderGivesNoStepsOfAFailover) {
+  AddSilentVoters(3);
+  SetupOf(1).set_is_service(true);
+  EXPECT_NE(RemedyOf(kNoQuorum).find("`etcddutl failover "), std::string::npos);
+  replies_.set_leader(4);
+  EXPECT_TRUE(RemedyOf(kNoQuorum).ends_with("\"When the majority is lost\")."));
+}
+
+TEST_F(HealthReportTest, TheStepsForASilentMemberDoNotFollowFromTheOthersSetup) {
+  AddSilentVoters(1);
+  for (const int id : {1, 2, 3, 4}) {
+    EXPECT_EQ(RemedyOf(kMemberUnreachable).find('`'), std::string::npos);
+    SetupOf(id).set_is_service(true);
+    SetupOf(id).set_is_auto(true);
+    SetupOf(id).set_lists_others(true);
+  }
+  EXPECT_NE(RemedyOf(kMemberUnreachable).find("`systemctl start"), std::string::npos);
 }
 
 }  // namespace

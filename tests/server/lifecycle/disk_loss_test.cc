@@ -36,6 +36,15 @@ class DiskLossTest : public ::testing::Test {
     return rejoin.is_mistake() ? "mistake" : v1::Rejoin::Answer_Name(rejoin.answer());
   }
 
+  void AnswersAtX(SurveyedPeer::Kind kind, const membership::PeerIdentity& identity) {
+    unlisted_ = {{.name = "x",
+                  .urls = {"http://x:1"},
+                  .kind = kind,
+                  .identity = identity,
+                  .members = cluster_.members,
+                  .cluster_id = identity.cluster_id}};
+  }
+
   Config config_;
   RunningCluster cluster_{7, 1, {}};
   Survey unlisted_;
@@ -60,10 +69,9 @@ TEST_F(DiskLossTest, OtherUrlsCountByWhoAnswersThere) {
   unlisted_ = {{"x", {"http://x:1"}}};
   EXPECT_EQ(With("abx"), "asks 2");
   EXPECT_EQ(With("ax"), "mistake");
-  unlisted_ = {
-      {"x", {"http://x:1"}, SurveyedPeer::Kind::kOtherCluster, "", 8, 3, cluster_.members}};
+  AnswersAtX(SurveyedPeer::Kind::kOtherCluster, {.cluster_id = 8, .member_id = 3});
   EXPECT_EQ(With("abx"), "mistake");
-  unlisted_ = {{"x", {"http://x:1"}, SurveyedPeer::Kind::kOwnCluster, "", 7, 3, cluster_.members}};
+  AnswersAtX(SurveyedPeer::Kind::kOwnCluster, {.cluster_id = 7, .member_id = 3});
   EXPECT_EQ(With("ax"), "asks 3");
   config_.initial_cluster_token = Config().initial_cluster_token;
   EXPECT_EQ(With("ax"), "mistake");
@@ -71,7 +79,7 @@ TEST_F(DiskLossTest, OtherUrlsCountByWhoAnswersThere) {
 
 TEST_F(DiskLossTest, AMemberOfTheOldSiteStillRuns) {
   cluster_.bootstrap_id = 1;
-  unlisted_ = {{"x", {"http://x:1"}, SurveyedPeer::Kind::kOwnCluster, "", 7, 9, cluster_.members}};
+  AnswersAtX(SurveyedPeer::Kind::kOwnCluster, {.cluster_id = 7, .member_id = 9});
   unlisted_[0].bootstrap_id = 2;
   EXPECT_EQ(With("abx"), "mistake");
 }

@@ -17,12 +17,12 @@ class RivalsTest : public ::testing::Test {
   RivalsTest() {
     own_.member_id = 4;
     own_.others.resize(3);
-    own_.cluster_id = peer_.cluster_id = 7;
+    own_.cluster_id = peer_.identity.cluster_id = 7;
     own_.bootstrap_id = peer_.bootstrap_id = 100;
-    own_.log_term = peer_.log_term = 2;
-    own_.log_index = peer_.log_index = 50;
+    own_.log_term = peer_.identity.log_term = 2;
+    own_.log_index = peer_.identity.log_index = 50;
     peer_.name = "peer";
-    peer_.member_id = 1;
+    peer_.identity.member_id = 1;
     peer_.kind = SurveyedPeer::Kind::kOwnCluster;
   }
   bool MayFailOver() const { return CheckMayFailOver(own_, {1, 2, 3}, {peer_}).ok(); }
@@ -36,12 +36,21 @@ TEST_F(RivalsTest, OnlyVotersOrALinearizableReadProveAQuorum) {
   EXPECT_TRUE(MayFailOver());
   own_.member_id = 2;
   EXPECT_FALSE(MayFailOver());
-  peer_.member_id = 5;
+  peer_.identity.member_id = 5;
   EXPECT_TRUE(MayFailOver());
   peer_.has_quorum = true;
   EXPECT_FALSE(MayFailOver());
   EXPECT_EQ(Claim(), absl::StatusCode::kFailedPrecondition);
-  peer_.cluster_id = 8;
+  peer_.identity.cluster_id = 8;
+  EXPECT_TRUE(MayFailOver());
+}
+
+TEST_F(RivalsTest, AVoterOnNewOrRestoredFilesCompletesNoQuorum) {
+  own_.member_id = 2;
+  peer_.bootstrap_id = 0;
+  peer_.identity.bootstrap = {.state = membership::BootstrapId::State::kFounding, .value = 100};
+  EXPECT_FALSE(MayFailOver());  // the founder of this cluster
+  peer_.identity.bootstrap.value = 200;
   EXPECT_TRUE(MayFailOver());
 }
 
@@ -49,29 +58,29 @@ TEST_F(RivalsTest, OnlyANewerHistoryCountsWithoutAQuorum) {
   peer_.bootstrap_id = 101;
   EXPECT_FALSE(MayFailOver());
   EXPECT_EQ(Claim(), absl::StatusCode::kFailedPrecondition);
-  own_.removed_ids = {peer_.member_id};
+  own_.removed_ids = {peer_.identity.member_id};
   EXPECT_TRUE(MayFailOver());
   EXPECT_EQ(Claim(), absl::StatusCode::kOk);
 }
 
 TEST_F(RivalsTest, APlanGivesWayToALongerLogAndToAnyClaim) {
-  peer_.activity = Activity::kPlansFailover;
+  peer_.identity.activity = Activity::kPlansFailover;
   EXPECT_TRUE(MayFailOver());
-  ++peer_.log_index;
+  ++peer_.identity.log_index;
   EXPECT_FALSE(MayFailOver());
-  --peer_.log_term;
+  --peer_.identity.log_term;
   EXPECT_TRUE(MayFailOver());
-  peer_.activity = Activity::kClaimsFailover;
+  peer_.identity.activity = Activity::kClaimsFailover;
   EXPECT_FALSE(MayFailOver());
 }
 
 TEST_F(RivalsTest, AClaimNeverSucceedsBesideAnother) {
   peer_.bootstrap_id = 101;
-  peer_.activity = Activity::kClaimsFailover;
+  peer_.identity.activity = Activity::kClaimsFailover;
   EXPECT_EQ(Claim(), absl::StatusCode::kUnavailable);
-  ++peer_.log_index;
+  ++peer_.identity.log_index;
   EXPECT_EQ(Claim(), absl::StatusCode::kFailedPrecondition);
-  peer_.activity = Activity::kWaitsWithData;
+  peer_.identity.activity = Activity::kWaitsWithData;
   EXPECT_EQ(Claim(), absl::StatusCode::kOk);
 }
 
@@ -80,11 +89,11 @@ TEST_F(RivalsTest, AStartAcceptsOnlyWhatThePlanHasSeen) {
   archive.own = {.name = "own", .index = 60, .revision = 9, .term = 3};
   NoteSources({peer_}, archive, &own_);
   EXPECT_EQ(own_.raft_term, 3);
-  peer_.log_index = 500;  // of a deposed leader
+  peer_.identity.log_index = 500;  // of a deposed leader
   EXPECT_TRUE(CheckNothingNew(own_, {peer_}, archive).ok());
   ++archive.own->index;
   EXPECT_FALSE(CheckNothingNew(own_, {}, archive).ok());
-  peer_.log_term = 3;
+  peer_.identity.log_term = 3;
   EXPECT_FALSE(CheckNothingNew(own_, {peer_}, {}).ok());
 }
 

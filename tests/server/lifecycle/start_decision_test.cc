@@ -1,10 +1,13 @@
 #include "server/lifecycle/start_decision.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <set>
 #include <string>
 #include <utility>
+
+#include "server/start/peer_survey.h"
 
 namespace etcdd::server {
 namespace {
@@ -14,6 +17,8 @@ using Kind = SurveyedPeer::Kind;
 using Layout = DirectoryState::Layout;
 using Log = DirectoryState::Log;
 using Stage = FailoverRecord::Stage;
+using membership::Origin;
+using ::testing::HasSubstr;
 using Note = DirectoryState::Note;
 
 // Member a of a, b and c, with data. Its peers are silent.
@@ -41,9 +46,9 @@ class StartDecisionTest : public ::testing::Test {
   SurveyedPeer& Answers(size_t at, Kind kind) {
     SurveyedPeer& peer = (*facts_.peers)[at];
     peer.kind = kind;
-    peer.member_id = 2 + at;
-    peer.members = {{peer.member_id, peer.name, peer.urls, {"served"}},
-                    {1, "a", {"http://a:1"}, {}}};
+    peer.identity.member_id = 2 + at;
+    peer.members = {{peer.identity.member_id, peer.name, peer.urls, {"served"}},
+                    {1, "a", {"http://a:1"}, {"served"}}};
     return peer;
   }
   StartAction Next() const { return DecideStart(config_, facts_).action; }
@@ -91,6 +96,7 @@ class StartDecisionTest : public ::testing::Test {
     SetFailover(take(kFailoverCases));
     const int applied = take(3);
     facts_.has_applied = applied == 2 ? std::nullopt : std::optional(applied == 1);
+    dir_.history.origin = take(2) == 1 ? Origin::kCreatedEmpty : Origin::kUnknown;
     const int peers = take(5);
     if (std::exchange(peers_, peers) == peers) return number == 0;
     facts_.peers.reset();
@@ -132,7 +138,8 @@ class StartDecisionTest : public ::testing::Test {
     if (starts_as_listed && config_.IsAuto()) return "it founds without its peers";
     if (uses_log && (dir_.log == Log::kNone || dir_.log == Log::kLost)) return "it has no WAL";
     if (action == kSetAsideUnused && dir_.members.has_writes) return "it sets data aside";
-    if (action == kWait && !is_leftover && !dir_.failover) return "a restart waits";
+    if ((action == kWait || action == kYield) && !is_leftover && !dir_.failover)
+      return "a restart waits";
     const bool repeats = (action == kAskPeers && facts_.peers) ||
                          (action == kOpenDatabase && facts_.has_applied) ||
                          (action == kIgnoreForce && !facts_.obeys_force_flag);
@@ -208,7 +215,7 @@ TEST_F(StartDecisionTest, AClusterOfOneWithDataGrowsOnlyBesideEmptyPeers) {
   peer.members.pop_back();
   EXPECT_EQ(Next(), kWait);
   peer.members.clear();
-  peer.activity = membership::Activity::kWaitsWithData;
+  peer.identity.activity = membership::Activity::kWaitsWithData;
   EXPECT_EQ(Next(), kWait);
 }
 
@@ -216,10 +223,53 @@ TEST_F(StartDecisionTest, AClusterOfOneIgnoresAnUnusedOneAndWaitsForAPausedPeer)
   SetAlone(true);
   SurveyedPeer& peer = Answers(0, Kind::kOtherCluster);
   peer.members.pop_back();
-  peer.data = membership::DataStatus::kUnused;
+  peer.identity.data = membership::DataStatus::kUnused;
   EXPECT_EQ(Next(), kReady);
   facts_.peers->back().is_undecided = true;
   EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(StartDecisionTest, OnlyAClusterThatWasCreatedEmptyYieldsToMembersFromBefore) {
+  SetAlone(true);
+  for (const size_t at : {0U, 1U}) Answers(at, Kind::kOtherCluster).has_quorum = true;
+  for (const Origin origin : {Origin::kRestored, Origin::kFailedOver, Origin::kForced}) {
+    dir_.history.origin = origin;
+    EXPECT_EQ(Next(), kReady);
+  }
+  dir_.history.origin = Origin::kCreatedEmpty;
+  const StartStep step = DecideStart(config_, facts_);
+  EXPECT_EQ(step.action, kYield);
+  dir_.yielded = step.mark;
+  facts_.peers = PeersToSurvey(config_, {});
+  config_.initial_cluster_state = "new";
+  config_.initial_cluster.resize(1);
+  EXPECT_THAT(DecideStart(config_, facts_).reason.message(), HasSubstr("etcdd.yielded"));
+}
+
+TEST_F(StartDecisionTest, ARestoreThatHasNotServedWaitsOnlyForAQuorumOfItsFormerCluster) {
+  SetAlone(true);
+  dir_.is_unserved_restore = true;
+  Answers(0, Kind::kOtherCluster);
+  SurveyedPeer& peer = Answers(1, Kind::kOtherCluster);
+  EXPECT_EQ(Next(), kReady);
+  peer.has_quorum = true;
+  EXPECT_EQ(Next(), kWait);
+}
+
+TEST_F(StartDecisionTest, OfTwoRestoresTheOneThatStartsWaitsAndShowsBoth) {
+  SetAlone(true);
+  dir_.history.origin = Origin::kRestored;
+  dir_.members.last_index = 9;
+  facts_.stored_index = 7;
+  facts_.stored_revision = 30;
+  SurveyedPeer& peer = Answers(0, Kind::kOtherCluster);
+  peer.members.pop_back();
+  peer.identity.bootstrap.origin = Origin::kRestored;
+  peer.identity.revision = 40;
+  const StartStep step = DecideStart(config_, facts_);
+  EXPECT_EQ(step.action, kWait);
+  EXPECT_THAT(step.reason.message(), HasSubstr("revision 30 plus 2 later WAL entries"));
+  EXPECT_THAT(step.reason.message(), HasSubstr("revision 40"));
 }
 
 TEST_F(StartDecisionTest, AClusterOfOneFromOtherSettingsWaitsOrStepsAside) {

@@ -230,6 +230,24 @@ TEST_F(MembersTest, ItPublishesItselfUntilThatIsCommitted) {
   EXPECT_TRUE(core_.proposals.empty());
 }
 
+TEST_F(MembersTest, ItPublishesItselfAgainWhenItReachesTheLeaderButAFoundingIdOnlyOnce) {
+  const auto lose_messages_for_a_second = [this] {
+    for (int tick = 0; tick < 10; ++tick) {
+      members_.OnLeaderUnreachable();
+      clock_.AdvanceBy(absl::Milliseconds(100));
+    }
+  };
+  members_.Publish([] {}, /*founding_id=*/7);
+  lose_messages_for_a_second();
+  clock_.AdvanceBy(absl::Seconds(1));
+  EXPECT_EQ(core_.proposals.size(), 1u);
+  members_.Publish([] {});
+  lose_messages_for_a_second();
+  EXPECT_EQ(core_.proposals.size(), 2u);
+  clock_.AdvanceBy(absl::Seconds(1));
+  EXPECT_EQ(core_.proposals.size(), 3u);
+}
+
 TEST_F(MembersTest, ItPublishesItselfAgainWithoutWaitingForALostProposal) {
   int published = 0;
   for (int i = 0; i < 3; ++i) members_.Publish([&published] { ++published; });

@@ -34,7 +34,7 @@ class JoinTest : public ::testing::Test {
     PeerReply reply;
     reply.status = 200;
     reply.body = std::move(body);
-    reply.cluster_id = "beef";
+    reply.sender.cluster_id = 0xbeef;
     answers_[url + path] = std::move(reply);
   }
   // Members 1 and 2 run, 3 was added.
@@ -65,7 +65,8 @@ class JoinTest : public ::testing::Test {
     const std::string id = base::LogId(member);
     for (const std::string& part : {absl::StrCat("member ", id, " has already been bootstrapped"),
                                     absl::StrCat("`etcdctl member remove ", id, "`"),
-                                    std::string("`etcdctl member add c --peer-urls=http://h:3`")}) {
+                                    std::string("member add c --learner --peer-urls=http://h:3`"),
+                                    std::string("`etcdctl member promote ID`")}) {
       EXPECT_TRUE(absl::StrContains(text, part)) << part << " is not in: " << text;
     }
   }
@@ -187,7 +188,7 @@ TEST_F(JoinTest, TheFirstPeerIsOfAnotherCluster) {
   Serve("http://h:1", "/members",
         absl::StrCat("[", MemberJson(1, 1), ",", MemberJson(2, 2), ",",
                      MemberJson(3, 3, false, R"(,"clientURLs":["http://h:33"])"), "]"));
-  answers_["http://h:1/members"].cluster_id = "f00d";
+  answers_["http://h:1/members"].sender.cluster_id = 0xf00d;
   const auto joined = Join();
   ASSERT_TRUE(joined.ok()) << joined.status();
   EXPECT_EQ(joined->cluster_id, 0xbeefu);

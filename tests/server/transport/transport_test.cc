@@ -110,6 +110,16 @@ TEST_P(TransportTest, ASenderThatIsNoMemberYetCanBeAnswered) {
   ASSERT_TRUE(net_.Await([&] { return a_.events.messages.size() == 1; }));
 }
 
+// A member that starts may hear its leader before it has applied the entry that adds that leader.
+TEST_P(TransportTest, MessagesToARemoteArriveAfterItHasBecomeAPeer) {
+  a_.transport->AddRemote(2, {b_.url()});
+  for (uint64_t term = 1; term <= 20; ++term) a_.transport->Send(Heartbeat(1, 2, term));
+  a_.transport->AddPeer(2, {b_.url()});
+  ASSERT_TRUE(net_.Await([&] { return b_.events.messages.size() == 20; }));
+  b_.transport->AddPeer(1, {a_.url()});
+  EXPECT_TRUE(net_.Await([&] { return a_.streams_attached(2) && b_.streams_attached(1); }));
+}
+
 TEST_P(TransportTest, WhatCannotBeSentIsReported) {
   b_.StopListening();
   const std::string nobody = "http://127.0.0.1:1";

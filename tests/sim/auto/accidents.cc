@@ -9,19 +9,17 @@
 
 #include "server/datadir/owner.h"
 #include "server/membership/successor_id.h"
+#include "tests/sim/auto/fleet_steps.h"
 #include "tests/sim/auto/two_disks.h"
 
 namespace etcdd::sim {
 namespace {
 
 constexpr int kAutoAccidents = 12;
-constexpr absl::Duration kFullStrengthMax = absl::Seconds(120);
-// More than a founding, a join or a restore takes.
-constexpr uint64_t kWritesToPowerLossMax = 120;
 
-class AutoAccidents {
+class AutoAccidents : private FleetSteps {
  public:
-  explicit AutoAccidents(Fleet* fleet) : fleet_(*fleet), random_(fleet->random()) {}
+  explicit AutoAccidents(Fleet* fleet) : FleetSteps(fleet) {}
 
   void Play() {
     const int first_size = 1 + 2 * static_cast<int>(random_.Uniform(3));
@@ -60,47 +58,6 @@ class AutoAccidents {
   }
 
  private:
-  bool OneIn(uint64_t count) { return random_.Uniform(count) == 0; }
-  void Wait(int seconds_max) { fleet_.RunFor(UpTo(absl::Seconds(seconds_max), random_)); }
-  int size() { return static_cast<int>(fleet_.Wanted().size()); }
-  Machine* Any() { return fleet_.Wanted()[random_.Uniform(fleet_.Wanted().size())]; }
-
-  void Want(Machine* machine, int list_size) {
-    fleet_.SetList(machine, list_size);
-    machine->is_wanted = true;
-    machine->is_started = true;
-    MayLosePower(machine);
-  }
-
-  // So each step of a start meets a crash in some seed.
-  void MayLosePower(Machine* machine) {
-    if (machine->member->alive() || !OneIn(2)) return;
-    machine->member->disk().LosePowerAfter(random_.Uniform(kWritesToPowerLossMax));
-  }
-
-  // Mends everything. The cluster must return to full strength.
-  bool Settle() {
-    MendNetwork();
-    for (Machine* const one : fleet_.Wanted()) {
-      if (!one->member->disk().without_power()) one->member->disk().Repair();
-      // A founder waits until all have the same list.
-      if (!fleet_.has_served() && Differs(one)) Roll(one);
-    }
-    if (fleet_.RunUntil(kFullStrengthMax, [this] { return fleet_.IsAtFullStrength(); }))
-      return true;
-    fleet_.Fail("the cluster does not return to full strength");
-    return false;
-  }
-
-  bool Differs(Machine* machine) {
-    return std::ssize(machine->member->settings().flags.initial_cluster) != size();
-  }
-
-  void Roll(Machine* machine) {
-    fleet_.SetList(machine, size());
-    fleet_.Crash(machine, CrashKind::kKill);
-  }
-
   // --- Processes and the network ---
 
   void Crash() {
@@ -111,14 +68,6 @@ class AutoAccidents {
       fleet_.Crash(each, OneIn(2) ? CrashKind::kKill : CrashKind::kPowerOff);
       if (OneIn(2)) fleet_.SetList(each, size());
       MayLosePower(each);
-    }
-  }
-
-  void Isolate(const Machine* machine) {
-    for (int other = 0; other <= Fleet::kMachines; ++other) {
-      if (other == machine->member->index()) continue;
-      fleet_.network().Cut(machine->member->index(), other, true);
-      fleet_.network().Cut(other, machine->member->index(), true);
     }
   }
 
@@ -137,11 +86,6 @@ class AutoAccidents {
     // Null is a foreign server.
     fleet_.network().Misroute(one, &one == &other ? nullptr : &other);
     if (&one != &other) fleet_.network().Misroute(other, &one);
-  }
-
-  void MendNetwork() {
-    fleet_.network().RestoreAll();
-    fleet_.network().RestoreRoutes();
   }
 
   // --- Disks ---
@@ -392,11 +336,21 @@ class AutoAccidents {
     flags.initial_cluster = {{flags.name, flags.initial_advertise_peer_urls}};
     one->is_apart = true;
     one->has_clients = OneIn(2);
+    Isolate(one);
     fleet_.RunUntil(kFullStrengthMax, [one] {
       return one->member->ready() &&
              (!one->has_clients || one->member->server().store().revision() > 1);
     });
+    const bool is_reached = OneIn(2);
+    if (is_reached) {
+      fleet_.Note("peers reach a leftover directory", one);
+      MendNetwork();
+      if (!fleet_.RunUntil(kFullStrengthMax, [one] { return !one->member->running(); })) {
+        fleet_.Fail("two clusters serve: an empty one goes on beside its member's peers");
+      }
+    }
     fleet_.Crash(one, CrashKind::kKill);
+    MendNetwork();
     flags.initial_cluster_state = "auto";
     fleet_.SetList(one, size());
     if (!std::exchange(one->has_clients, true)) {
@@ -408,8 +362,10 @@ class AutoAccidents {
     }
     if (OneIn(2)) {
       Isolate(one);
-      if (!fleet_.RunUntil(kFullStrengthMax, [one] { return one->member->ready(); })) {
-        fleet_.Fail("a restart needs an answer from a peer");
+      const absl::Duration patience = is_reached ? absl::Seconds(10) : kFullStrengthMax;
+      if (fleet_.RunUntil(patience, [one] { return one->member->ready(); }) == is_reached) {
+        fleet_.Fail(is_reached ? "a member that has yielded serves after a restart"
+                               : "a restart needs an answer from a peer");
       }
       MendNetwork();
       fleet_.RunFor(absl::Seconds(5));
@@ -588,8 +544,6 @@ class AutoAccidents {
     RunSpare(flags);
   }
 
-  Fleet& fleet_;
-  base::Random& random_;
   std::map<int, SimDisk::Files> unmounted_;  // by machine
 };
 

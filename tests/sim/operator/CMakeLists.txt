@@ -1,5 +1,7 @@
 # See README.md. It is apart from the simulator, since a restore links RocksDB.
-etcdd_binary(NAME etcdd_operator_sim SOURCES checker.cc machines.cc main.cc operator.cc steps.cc
+etcdd_binary(NAME etcdd_operator_sim
+  SOURCES advice_follower.cc checker.cc combination.cc commands.cc enumeration.cc incident.cc
+          incident_checker.cc machines.cc main.cc operator.cc steps.cc
   DEPENDS etcdd_backup etcdd_sim_archiver etcdd_cli11)
 add_dependencies(fast_tests etcdd_operator_sim)
 
@@ -31,3 +33,21 @@ set_tests_properties(sim_operator_stories sim_operator_seeds PROPERTIES LABELS f
 set_tests_properties(sim_operator_seeds PROPERTIES COST 100)
 add_test(NAME sim_operator_slow COMMAND etcdd_operator_sim --depth=2 --seeds=20000)
 set_tests_properties(sim_operator_slow PROPERTIES LABELS slow TIMEOUT 3600)
+
+# Seven has no factor in common with the numbers of fates and orders, so the part has some of each.
+set(shards 7)
+if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
+  set(shards 401)
+endif()
+add_test(NAME sim_operator_combinations
+         COMMAND etcdd_operator_sim --combinations --shards=${shards})
+set_tests_properties(sim_operator_combinations PROPERTIES LABELS fast TIMEOUT 900 COST 100)
+add_test(NAME sim_operator_all_combinations COMMAND etcdd_operator_sim --combinations)
+set_tests_properties(sim_operator_all_combinations PROPERTIES LABELS slow TIMEOUT 3600)
+
+foreach(name empty-serves restore-yields stranger-stops)
+  add_test(NAME sim_operator_finds_${name}
+           COMMAND python3 -B ../planted/plant.py ${PROJECT_BINARY_DIR} planted/${name}.patch
+           WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  set_tests_properties(sim_operator_finds_${name} PROPERTIES LABELS slow TIMEOUT 1800)
+endforeach()

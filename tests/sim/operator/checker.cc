@@ -5,34 +5,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/membership/legacy_answers.h"
-#include "tests/sim/convergence.h"
 
 namespace etcdd::sim {
 namespace {
 
-bool Holds(SimMember* member, const std::string& key) {
-  const mvcc::Store& store = member->server().store();
-  const auto record = store.GetAt(key, store.revision());
-  return record.ok() && !record->empty();
-}
-
 bool IsOnlyMember(SimMember* member) { return member->server().cluster().members().size() == 1; }
 
 }  // namespace
-
-uint64_t HistoryOf(SimMember* member) {
-  if (!member->running()) return 0;
-  const membership::BootstrapId id = BootstrapIdOf(*member);
-  return id.known() ? id.value : 0;
-}
-
-bool Leads(SimMember* member) {
-  return member->ready() && !member->paused() && member->server().is_leader();
-}
-
-void StoryChecker::Fail(const std::string& kind, const std::string& details) {
-  if (failure_.empty()) failure_ = absl::StrCat(kind, ": ", details);
-}
 
 void StoryChecker::Write(SimMember* member) {
   const std::string key = absl::StrCat("k", ++keys_);
@@ -221,6 +200,9 @@ void StoryChecker::CheckPair(SimMember* member, SimMember* other) {
   if (has_seen && ((disk.history ^ theirs) & membership::kBootstrapLineageMask) == 0) {
     Fail("a second failover serves", names);
   }
+  // A person has chosen this data.
+  if (own.parent != 0 && (other->paused() || Reports(member, base::ConditionKind::kOtherCluster)))
+    return;
   if ((has_seen || disk.at_start.paused.contains(theirs)) && !own.has_had_peers &&
       !histories_[theirs].has_had_peers && !histories_[theirs].writes.empty()) {
     Fail("a second cluster of one serves", names);

@@ -12,32 +12,24 @@
 #include <string>
 
 #include "tests/sim/operator/machines.h"
+#include "tests/sim/operator/observer.h"
 
 namespace etcdd::sim {
 
-// The bootstrap id of a member that runs; 0: it has none.
-uint64_t HistoryOf(SimMember* member);
-bool Leads(SimMember* member);
-
-class StoryChecker {
+class StoryChecker final : public Observer {
  public:
   explicit StoryChecker(Machines* machines) : machines_(*machines) {}
 
-  // The first one, as "KIND: details"; empty: none.
-  const std::string& failure() const { return failure_; }
-  void Fail(const std::string& kind, const std::string& details);
   size_t acknowledged() const { return acknowledged_.size(); }
 
   void Write(SimMember* member);
-  void BeforeCommand(SimMember* member);
-  // The command has written a failover.
-  void AfterCommand(SimMember* member, bool overrules);
-  void BeforeStart(SimMember* member);
-  void AfterSetAside(const SimMember* member) { disks_.erase(member); }
+  void BeforeCommand(SimMember* member) override;
+  void AfterCommand(SimMember* member, bool overrules) override;
+  void BeforeStart(SimMember* member) override;
+  void AfterSetAside(const SimMember* member) override { disks_.erase(member); }
   // The next history comes from `etcddutl restore`, which has read all disks.
   void AfterRestore();
-  // Advice has sent the member to a cluster, or null.
-  void ExpectJoin(const SimMember* member) { joining_ = member; }
+  void ExpectJoin(const SimMember* member) override { joining_ = member; }
   // The disks are copied while the members serve one history.
   void AfterImage() { image_ = {disks_, histories_, history_count_}; }
   // Whether no history has begun since then.
@@ -47,9 +39,8 @@ class StoryChecker {
   bool AfterDay(const SimMember* member) {
     return disks_[member].is_forgotten = disks_[member].is_prepared;
   }
-  void AfterTick();
-  // Requires: the members have had time to react.
-  void AfterStep();
+  void AfterTick() override;
+  void AfterStep() override;
 
  private:
   using Keys = std::set<std::string>;
@@ -105,7 +96,6 @@ class StoryChecker {
   bool Descends(uint64_t history, uint64_t ancestor);
 
   Machines& machines_;
-  std::string failure_;
   std::map<uint64_t, History> histories_;
   std::map<const SimMember*, Disk> disks_;
   Keys acknowledged_;

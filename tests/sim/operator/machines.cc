@@ -6,22 +6,26 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "mvcc/bolt/file_view.h"
 #include "server/backup/archive/local_record.h"
 #include "server/backup/replay/next_revision.h"
 #include "server/backup/replay/recovery_plan.h"
 #include "server/backup/replay/restore_member.h"
 #include "server/backup/replay/timeline_order.h"
 #include "server/base/check.h"
+#include "server/base/status_macros.h"
 #include "server/datadir/set_aside.h"
 #include "server/lifecycle/failover/command.h"
 #include "server/lifecycle/run_parts.h"
-#include "server/start/join.h"
+#include "server/member/status/overview.h"
 #include "tests/sim/backup/sim_archiver.h"
+#include "tests/sim/convergence.h"
 
 namespace etcdd::sim {
 namespace {
 
 constexpr uint64_t kUsualBump = 1'000'000'000;
+constexpr uint64_t kSegmentBytes = 16 << 10;
 
 server::ArchiveReader ReaderOf(objects::MemoryBucket* bucket) {
   return [bucket](const server::HistoryQuery& query) {
@@ -31,7 +35,45 @@ server::ArchiveReader ReaderOf(objects::MemoryBucket* bucket) {
   };
 }
 
+backup::Offline OfflineOf(SimMember* member) {
+  backup::Offline offline;
+  offline.fs = &member->disk();
+  offline.clock = &member->clock();
+  return offline;
+}
+
+backup::RestoreOptions RestoreOptionsOf(SimMember* member, const std::vector<SimMember*>& listed) {
+  backup::RestoreOptions options;
+  options.name = member->name();
+  options.peer_urls = member->peer_urls();
+  options.cluster_token = member->settings().flags.initial_cluster_token;
+  for (const SimMember* const other : listed) {
+    if (other != member) options.others.push_back({0, other->name(), other->peer_urls(), {}});
+  }
+  return options;
+}
+
 }  // namespace
+
+uint64_t HistoryOf(SimMember* member) {
+  if (!member->running()) return 0;
+  const membership::BootstrapId id = BootstrapIdOf(*member);
+  return id.known() ? id.value : 0;
+}
+
+bool Leads(SimMember* member) {
+  return member->ready() && !member->paused() && member->server().is_leader();
+}
+
+bool Holds(SimMember* member, const std::string& key) {
+  const mvcc::Store& store = member->server().store();
+  const auto record = store.GetAt(key, store.revision());
+  return record.ok() && !record->empty();
+}
+
+bool Reports(SimMember* member, base::ConditionKind kind) {
+  return member->running() && server::HasCondition(member->server().overview().last(), kind);
+}
 
 Machines::Machines(const Layout& layout, uint64_t seed, bool is_verbose)
     : layout_(layout),
@@ -43,7 +85,12 @@ Machines::Machines(const Layout& layout, uint64_t seed, bool is_verbose)
   world.scheduler = &scheduler_;
   world.strand = &world_;
   world.network = &network_;
-  world.on_running = [this](SimMember* member) { Note(member->name() + " runs"); };
+  world.on_running = [this](SimMember* member) {
+    Note(member->name() + " runs");
+    member->server().overview().SetHost({.report = [member](base::Conditions* out) {
+      if (member->running()) member->Report(out);
+    }});
+  };
   world.on_damage = [this](SimMember* member, const server::Damage& damage) {
     Note(member->name() + " finds damage: " + damage.found);
   };
@@ -58,6 +105,7 @@ Machines::Machines(const Layout& layout, uint64_t seed, bool is_verbose)
     members_.push_back(
         std::make_unique<SimMember>(world, SettingsOf(index), scheduler_.random().Next()));
     all_.push_back(members_.back().get());
+    all_.back()->disk().set_preallocated_bytes_max(kSegmentBytes);
   }
   for (SimMember* const member : all_) SetList(member, /*lists_all=*/true);
 }
@@ -69,7 +117,7 @@ Machines::~Machines() {
 MemberSettings Machines::SettingsOf(int index) {
   MemberSettings settings;
   settings.index = index;
-  settings.segment_bytes = 16 << 10;
+  settings.segment_bytes = kSegmentBytes;
   server::Config& flags = settings.flags;
   flags.heartbeat_interval_ms = 200;
   flags.initial_cluster_token = "story";
@@ -106,7 +154,9 @@ replay::ReplayOptions Machines::PlaceOf(SimMember* member, objects::ObjectStore*
   return place;
 }
 
-bool Machines::RestoreFirstArchive(SimMember* first) {
+bool Machines::RestoreFirstArchive(const std::vector<SimMember*>& members,
+                                   const std::vector<SimMember*>& listed) {
+  SimMember* const first = members.front();
   const auto store = buckets_.front().Open();
   const archive::Catalog catalog = *archive::ReadCatalog(*store);
   if (catalog.timelines.empty()) return false;
@@ -119,26 +169,36 @@ bool Machines::RestoreFirstArchive(SimMember* first) {
                                   given);
   };
   replay::RestorePoint point{plan->timeline, plan->target, *choose(first, std::nullopt)};
-  for (SimMember* const member : all_) {
+  for (SimMember* const member : members) {
     // A refusal names the revision with which the operator begins again.
     if (!choose(member, point.raise_to).ok()) point.raise_to = *choose(member, std::nullopt);
   }
-  for (SimMember* const member : all_) {
-    const server::Config& flags = member->settings().flags;
-    backup::Offline offline;
-    offline.fs = &member->disk();
-    offline.clock = &member->clock();
-    backup::RestoreOptions options;
-    options.name = flags.name;
-    options.peer_urls = member->peer_urls();
-    options.others = server::OtherMembers(flags);
+  for (SimMember* const member : members) {
     const auto aside = server::ReplaceMember(member->disk(), dir, [&](const server::DataDir& made) {
-      return replay::RestoreMember(point, PlaceOf(member, store.get()), offline, options, made)
+      return replay::RestoreMember(point, PlaceOf(member, store.get()), OfflineOf(member),
+                                   RestoreOptionsOf(member, listed), made)
           .status();
     });
     ETCDD_CHECK_MSG(aside.ok(), aside.status().ToString());
   }
   return true;
+}
+
+void Machines::RestoreSnapshot(SimMember* member, const mvcc::Backend& snapshot,
+                               const std::vector<SimMember*>& listed) {
+  const auto make_backend = [&](const std::string& path,
+                                backup::MakeMember make_member) -> absl::Status {
+    ETCDD_ASSIGN_OR_RETURN(const auto backend, member->disk().OpenBackend(path));
+    ETCDD_RETURN_IF_ERROR(bolt::CopyView(*snapshot.NewView(), *backend, absl::OkStatus));
+    ETCDD_RETURN_IF_ERROR(make_member(RestoreOptionsOf(member, listed), *backend));
+    ETCDD_RETURN_IF_ERROR(backend->Flush());
+    return member->disk().SyncDir(path);
+  };
+  const auto aside = server::ReplaceMember(
+      member->disk(), server::DataDir(kDataDir), [&](const server::DataDir& made) {
+        return backup::RestoreWith(OfflineOf(member), made, make_backend);
+      });
+  ETCDD_CHECK_MSG(aside.ok(), aside.status().ToString());
 }
 
 archive::DryRun Machines::DryRunOf(SimMember* member) {
@@ -152,14 +212,26 @@ archive::DryRun Machines::DryRunOf(SimMember* member) {
 archive::Catalog Machines::Catalog() { return *archive::ReadCatalog(*buckets_.back().Open()); }
 
 void Machines::SetList(SimMember* member, bool lists_all) {
+  SetList(member, lists_all ? "auto" : "new", lists_all ? all_ : std::vector{member});
+}
+
+void Machines::SetList(SimMember* member, const char* state,
+                       const std::vector<SimMember*>& listed) {
   server::Config& flags = member->settings().flags;
-  flags.initial_cluster_state = lists_all ? "auto" : "new";
+  flags.initial_cluster_state = state;
   flags.initial_cluster.clear();
-  for (SimMember* const one : all_) {
-    if (!lists_all && one != member) continue;
+  for (SimMember* const one : listed) {
     flags.initial_cluster.push_back(
         {one->name(), one->settings().flags.initial_advertise_peer_urls});
   }
+}
+
+void Machines::MakeStranger(SimMember* member) {
+  MemberSettings& settings = member->settings();
+  settings.flags.name = absl::StrCat("stranger", member->index());
+  settings.flags.initial_cluster_token = "strangers";
+  settings.adjust_parts = nullptr;
+  settings.attach = nullptr;
 }
 
 void Machines::Stop(SimMember* member) {

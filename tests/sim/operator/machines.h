@@ -21,6 +21,14 @@
 
 namespace etcdd::sim {
 
+// The bootstrap id of a member that runs; 0: it has none.
+uint64_t HistoryOf(SimMember* member);
+bool Leads(SimMember* member);
+// Requires: the member runs.
+bool Holds(SimMember* member, const std::string& key);
+// Whether it runs, and its last report has such a condition.
+bool Reports(SimMember* member, base::ConditionKind kind);
+
 class Machines {
  public:
   Machines(const Layout& layout, uint64_t seed, bool is_verbose);
@@ -34,14 +42,21 @@ class Machines {
 
   // Its next start has `auto` and lists all machines, or has `new` and lists only itself.
   void SetList(SimMember* member, bool lists_all);
+  static void SetList(SimMember* member, const char* state, const std::vector<SimMember*>& listed);
+  // Its next start belongs to another installation, with another name and token and no archive.
+  static void MakeStranger(SimMember* member);
   void Stop(SimMember* member);
   // `etcddutl set-aside`. Requires here and below: the member is stopped.
   void SetAside(SimMember* member);
   // Starts `etcddutl failover`.
   void StartFailover(SimMember* member, bool ignores_archive);
-  // `etcddutl restore` of the first archive on all machines, which begins with `first`.
+  // `etcddutl restore` of the first archive on these machines in turn, with a list of `listed`.
   // Returns false, and changes nothing, if that archive does not tell what to restore.
-  bool RestoreFirstArchive(SimMember* first);
+  bool RestoreFirstArchive(const std::vector<SimMember*>& members,
+                           const std::vector<SimMember*>& listed);
+  // `etcdutl snapshot restore` of a database, which keeps its revision.
+  static void RestoreSnapshot(SimMember* member, const mvcc::Backend& snapshot,
+                              const std::vector<SimMember*>& listed);
   // All members get another --backup-url, from their next start on.
   void ChangeArchive() { buckets_.emplace_back(); }
   // What doctor finds in the archive. Requires here and below: the member runs.

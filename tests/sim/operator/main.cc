@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "tests/sim/operator/enumeration.h"
 #include "tests/sim/operator/operator.h"
 
 namespace etcdd::sim {
@@ -77,18 +78,43 @@ int main(int argc, char** argv) {
   uint64_t seeds = 0;
   size_t depth = 0;
   std::vector<std::string> texts;
+  bool enumerates = false;
+  std::vector<std::string> chosen;
+  sim::EnumerationOptions enumeration;
   sim::PlayOptions options;
   CLI::App app("Plays failovers, restores and starts in any order");
   app.add_option("--seed", first, "The first seed");
   app.add_option("--seeds", seeds, "Draw so many stories");
   app.add_option("--depth", depth, "Play all stories of up to so many steps");
   app.add_option("--story", texts, "Play these stories");
+  app.add_flag("--combinations", enumerates, "Play all combinations of disks, set-ups and boots");
+  app.add_option("--combination", chosen, "Play these combinations");
+  app.add_option("--shards", enumeration.shards, "Divide the combinations into so many parts")
+      ->check(CLI::PositiveNumber);
+  app.add_option("--shard", enumeration.shard, "Play only this part, counted from 0");
+  app.add_flag("--stop-at-failure", enumeration.stops_at_failure,
+               "Play no combination after one has failed");
   app.add_flag("--events", options.is_verbose, "Print what happens, and the members' warnings");
   CLI11_PARSE(app, argc, argv);
   using etcdd::base::LogLevel;
   etcdd::base::SetLogLevel(options.is_verbose ? LogLevel::kWarn : LogLevel::kFatal);
   if (!options.is_verbose && !etcdd::base::SetLogOutputs({"/dev/null"}).ok()) return 1;
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
+
+  if (enumerates || !chosen.empty()) {
+    std::vector<sim::Combination> combinations;
+    if (enumerates) combinations = sim::AllCombinations();
+    for (const std::string& text : chosen) {
+      const auto combination = sim::ParseCombination(text);
+      if (!combination.has_value()) {
+        return app.exit(CLI::ValidationError("not a combination: " + text));
+      }
+      combinations.push_back(*combination);
+    }
+    enumeration.seed = first;
+    enumeration.is_verbose = options.is_verbose;
+    return sim::PlayCombinations(combinations, enumeration) ? 0 : 1;
+  }
 
   sim::Search search;
   for (const std::string& text : texts) {

@@ -1,28 +1,16 @@
 #include "tests/sim/operator/operator.h"
 
 #include <algorithm>
-#include <functional>
-#include <memory>
-#include <optional>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
-#include "server/base/disk/files.h"
-#include "server/config/data_dir.h"
-#include "server/health/advice.h"
+#include "tests/sim/operator/advice_follower.h"
 #include "tests/sim/operator/checker.h"
+#include "tests/sim/operator/commands.h"
 #include "tests/sim/operator/machines.h"
 
 namespace etcdd::sim {
 namespace {
 
-using server::Remedy;
-
-constexpr absl::Duration kStoryTick = absl::Milliseconds(100);
-// For an election, an upload, or a member to hear of another cluster.
-constexpr absl::Duration kReaction = absl::Seconds(3);
-constexpr absl::Duration kPatience = absl::Seconds(20);
-constexpr int kAdviceRoundsMax = 8;
 constexpr int kWritesInFlight = 6;
 
 class Operator {
@@ -40,14 +28,10 @@ class Operator {
       Take({Verb::kList, 0});
       return;
     }
-    for (SimMember* const member : all_) Restart(member);
-    if (!Await([this] { return IsWhole(); })) return checker_.Fail("no cluster forms", Reasons());
-    if (SimMember* const leader = Leader(); leader != first) {
-      leader->strand().Post([leader, id = first->id()] {
-        leader->server().leadership().Move(id, [](auto, auto) {});
-      });
-      Await([first] { return Leads(first); });
-    }
+    for (SimMember* const member : all_) commands_.Restart(member);
+    if (!commands_.Await([this] { return commands_.IsWhole(); }))
+      return checker_.Fail("no cluster forms", commands_.Reasons());
+    commands_.MoveLeader(first);
     Take({Verb::kWrite});
   }
 
@@ -58,68 +42,39 @@ class Operator {
     for (SimMember* const member : all_) {
       if (step.Includes(layout_, member->index())) has_effect |= TakeOn(member, step);
     }
-    if (has_effect) Settle();
+    if (has_effect) commands_.Settle();
     checker_.ExpectJoin(nullptr);
     return has_effect;
   }
 
   void Recover() {
     for (const Verb verb : {Verb::kHeal, Verb::kList, Verb::kStart}) Take({verb});
-    for (int round = 0; !Await([this] { return IsWhole(); }, (1 + round) * kReaction); ++round) {
+    for (int round = 0;
+         !commands_.Await([this] { return commands_.IsWhole(); }, (1 + round) * kReaction);
+         ++round) {
       if (!failure().empty()) return;
-      if (round == kAdviceRoundsMax) return checker_.Fail("the advice leads nowhere", Reasons());
+      if (round == kAdviceRoundsMax)
+        return checker_.Fail("the advice leads nowhere", commands_.Reasons());
       Take({Verb::kAdvice});
     }
     const size_t before = checker_.acknowledged();
     Take({Verb::kWrite});
-    if (checker_.acknowledged() == before) checker_.Fail("the cluster takes no write", Reasons());
+    if (checker_.acknowledged() == before)
+      checker_.Fail("the cluster takes no write", commands_.Reasons());
   }
 
   // Nothing that has happened may stand in the way of the next failover.
   void LoseAllButOne() {
     const auto follower = std::find_if_not(all_.rbegin(), all_.rend(), Leads);
     SimMember* const survivor = *follower;
-    Await([&] { return !layout_.has_archive || IsArchived(survivor); });
+    commands_.Await([&] { return !layout_.has_archive || IsArchived(survivor); });
     Take({Verb::kStop});
     Take({Verb::kFailover, survivor->index()});
-    if (!Leads(survivor)) checker_.Fail("a needless refusal of a failover", Reasons());
+    if (!Leads(survivor)) checker_.Fail("a needless refusal of a failover", commands_.Reasons());
   }
 
  private:
   static server::Config& Flags(SimMember* member) { return member->settings().flags; }
-
-  bool Await(const std::function<bool()>& done, absl::Duration at_most = kPatience) {
-    for (; failure().empty() && !done(); at_most -= kStoryTick) {
-      if (at_most <= absl::ZeroDuration()) return false;
-      machines_.Advance(kStoryTick);
-      checker_.AfterTick();
-    }
-    return failure().empty();
-  }
-
-  void Settle() {
-    const auto is_deciding = [this](SimMember* member) {
-      return machines_.Says(member, "it looks for a quorum") ||
-             machines_.Says(member, "it asks its peers");
-    };
-    Await([&] { return std::ranges::none_of(all_, is_deciding); });
-    Await([] { return false; }, kReaction);
-    checker_.AfterStep();
-  }
-
-  SimMember* Leader() const {
-    const auto found = std::ranges::find_if(all_, Leads);
-    return found == all_.end() ? nullptr : *found;
-  }
-
-  bool IsWhole() const {
-    SimMember* const leader = Leader();
-    return leader != nullptr && std::ranges::all_of(all_, [leader](SimMember* member) {
-             return member->ready() && member->server().leader() == leader->id() &&
-                    (Flags(member).standby || !member->server().is_learner()) &&
-                    HistoryOf(member) == HistoryOf(leader);
-           });
-  }
 
   bool IsArchived(SimMember* member) {
     return std::ranges::any_of(machines_.Catalog().timelines, [member](const auto& timeline) {
@@ -128,22 +83,13 @@ class Operator {
     });
   }
 
-  std::string Reasons() const {
-    std::string text;
-    for (SimMember* const member : all_) {
-      absl::StrAppend(&text, "\n  ", member->name(), member->running() ? " runs" : ": ",
-                      member->ready() ? ", ready" : "", machines_.TextOf(member));
-    }
-    return text;
-  }
-
   // --- Steps ---
 
   bool TakeOnAll(Verb verb) {
-    if (verb == Verb::kAdvice) return FollowAdvice();
+    if (verb == Verb::kAdvice) return !commands_.IsWhole() && advice_.FollowAll(all_);
     if (verb == Verb::kRewind) return Rewind();
     if (verb == Verb::kRollback) return RollBack();
-    if (verb != Verb::kImage || !IsWhole()) return false;
+    if (verb != Verb::kImage || !commands_.IsWhole()) return false;
     images_.clear();
     for (SimMember* const member : all_) images_.push_back(member->disk().CopyFiles(kDataDir));
     checker_.AfterImage();
@@ -153,11 +99,11 @@ class Operator {
   // The members get a new archive, so the first one never shows the restored cluster.
   bool Rewind() {
     for (SimMember* const member : all_) machines_.Stop(member);
-    if (machines_.RestoreFirstArchive(all_.front())) {
+    if (machines_.RestoreFirstArchive(all_, all_)) {
       checker_.AfterRestore();
       ChangeArchive();
     }
-    for (SimMember* const member : all_) Restart(member);
+    for (SimMember* const member : all_) commands_.Restart(member);
     return true;
   }
 
@@ -175,24 +121,26 @@ class Operator {
     }
     checker_.AfterRollback();
     const archive::Catalog before = machines_.Catalog();
-    for (SimMember* const member : all_) Restart(member);
-    if (!layout_.has_archive || !Await([this] { return IsWhole(); })) return true;
+    for (SimMember* const member : all_) commands_.Restart(member);
+    if (!layout_.has_archive || !commands_.Await([this] { return commands_.IsWhole(); }))
+      return true;
     const auto doctor_tells = [this] {
-      const archive::DryRun found =
-          Leader() == nullptr ? archive::DryRun() : machines_.DryRunOf(Leader());
+      const archive::DryRun found = commands_.Leader() == nullptr
+                                        ? archive::DryRun()
+                                        : machines_.DryRunOf(commands_.Leader());
       return found.rival.has_value() && found.repeats_revisions;
     };
     const auto has_lost_writes = [this](const archive::Timeline& one) {
-      return one.BootstrapId() == HistoryOf(Leader()) &&
-             one.newest.revision > Leader()->server().store().revision();
+      return one.BootstrapId() == HistoryOf(commands_.Leader()) &&
+             one.newest.revision > commands_.Leader()->server().store().revision();
     };
-    if (std::ranges::any_of(before.timelines, has_lost_writes) && !Await(doctor_tells)) {
-      checker_.Fail("doctor hides a rollback", Reasons());
+    if (std::ranges::any_of(before.timelines, has_lost_writes) && !commands_.Await(doctor_tells)) {
+      checker_.Fail("doctor hides a rollback", commands_.Reasons());
     }
     // The checker knows one past for each history, so the old archive is put away.
     for (SimMember* const member : all_) machines_.Stop(member);
     ChangeArchive();
-    for (SimMember* const member : all_) Restart(member);
+    for (SimMember* const member : all_) commands_.Restart(member);
     return true;
   }
 
@@ -208,7 +156,7 @@ class Operator {
         machines_.Stop(member);
         return was_alive;
       case kStart:
-        if (!was_alive) Restart(member);
+        if (!was_alive) commands_.Restart(member);
         return !was_alive;
       case kPause:
         if (!member->running() || member->paused()) return false;
@@ -219,28 +167,28 @@ class Operator {
       case kHeal:
         return Heal(member);
       case kEmpty:
-        Empty(member);
+        commands_.Empty(member);
         return true;
       case kPrepare:
-        return RunCommand(member, /*overrules=*/false) || was_alive;
+        return commands_.RunFailover(member, /*overrules=*/false) || was_alive;
       case kFailover:
       case kOverrule:
         return FailOver(member, step.verb == kOverrule) || was_alive;
       case kForce:
         Flags(member).force_new_cluster = true;
-        Restart(member);
+        commands_.Restart(member);
         Flags(member).force_new_cluster = false;
         return true;
       case kRestore:
-        Empty(member);
+        commands_.Empty(member);
         Flags(member).backup.restores_if_empty = true;
-        Restart(member);
+        commands_.Restart(member);
         return true;
       case kAlone:
       case kList:
         if (Flags(member).IsAuto() == (step.verb == kList)) return false;
         machines_.SetList(member, step.verb == kList);
-        Restart(member);
+        commands_.Restart(member);
         return true;
       case kWait:
         member->clock().JumpWall(absl::Hours(24));
@@ -252,18 +200,6 @@ class Operator {
         break;
     }
     return false;
-  }
-
-  void Restart(SimMember* member) {
-    machines_.Stop(member);
-    checker_.BeforeStart(member);
-    member->Start();
-  }
-
-  void Empty(SimMember* member) {
-    machines_.Stop(member);
-    machines_.SetAside(member);
-    checker_.AfterSetAside(member);
   }
 
   bool SetLink(SimMember* a, SimMember* b, bool is_up) {
@@ -290,185 +226,9 @@ class Operator {
     return has_effect;
   }
 
-  bool RunCommand(SimMember* member, bool overrules) {
-    machines_.Stop(member);
-    checker_.BeforeCommand(member);
-    machines_.StartFailover(member, overrules);
-    if (!Await([member] { return !member->alive(); })) checker_.Fail("the command hangs", "");
-    if (!machines_.Says(member, "is the only voter")) return false;
-    checker_.AfterCommand(member, overrules);
-    return true;
-  }
-
   bool FailOver(SimMember* member, bool overrules) {
-    if (!RunCommand(member, overrules)) return false;
-    Restart(member);
-    return true;
-  }
-
-  // --- Advice: the remedies that members and commands print, and those of doctor ---
-
-  static std::string RestoredMark() { return server::RestoredMarkPath(server::DataDir(kDataDir)); }
-
-  // The settings with which the member has printed the remedy; nullopt: it has not.
-  std::optional<server::Setup> Printed(SimMember* member, Remedy remedy) const {
-    for (const std::optional<uint64_t> id : {std::optional<uint64_t>(), {member->id()}, {0}}) {
-      for (const bool has_data : {true, false}) {
-        server::Setup setup = SetupOf(Flags(member), id);
-        setup.has_data = has_data;
-        setup.mark = RestoredMark();
-        if (machines_.Says(member, Advice(remedy, setup))) return setup;
-      }
-    }
-    return std::nullopt;
-  }
-
-  // Ends at the first step that fails.
-  bool Follow(SimMember* member, Remedy remedy, const server::Setup& setup) {
-    machines_.Note(absl::StrCat(member->name(), ": ", Advice(remedy, setup)));
-    return std::ranges::all_of(StepsOf(remedy, setup),
-                               [&](server::RemedyStep step) { return TakeStep(member, step); });
-  }
-
-  bool TakeStep(SimMember* member, server::RemedyStep step) {
-    using enum server::RemedyStep;
-    switch (step) {
-      case kStop:
-        machines_.Stop(member);
-        return true;
-      case kRemoveMember:
-        return RemoveFromCluster(member);
-      case kAddMember:
-        return AddToCluster(member);
-      case kTakeVariables:
-        return TakeVariables(member);
-      case kListMembers:
-        machines_.SetList(member, /*lists_all=*/true);
-        return true;
-      case kSetAside:
-        Empty(member);
-        checker_.ExpectJoin(member);
-        return true;
-      case kCompareWrites:  // the checker holds the command to what it announces
-        return true;
-      case kFailOver:
-      case kOverruleFailover:
-        return RunCommand(member, step == kOverruleFailover);
-      case kRestoreAtStart:
-        for (SimMember* const one : all_) {
-          Flags(one).backup.restores_if_empty = true;
-          Restart(one);
-        }
-        return true;
-      case kDeleteMark:
-        return base::RemoveDurably(member->disk(), RestoredMark()).ok();
-      case kStart:
-        Restart(member);
-        return true;
-      case kRestoreAlone:
-      case kSalvage:
-      case kExportSnapshot:
-        break;
-    }
-    checker_.Fail("advice for corrupt files, which no story has", member->name());
-    return false;
-  }
-
-  // Returns whether the leader has answered with success.
-  bool AskLeader(const char* method, const std::string& request) {
-    const auto is_done = std::make_shared<bool>(false);
-    if (Leader() != nullptr)
-      machines_.Call(Leader(), method, request, [is_done](const auto&) { *is_done = true; });
-    return Await([is_done] { return *is_done; }, kReaction);
-  }
-
-  bool RemoveFromCluster(SimMember* member) {
-    if (Leader() == nullptr) return false;
-    for (const membership::Member& listed : Leader()->server().cluster().members()) {
-      if (!listed.HasAnyOf(member->peer_urls())) continue;
-      etcdserverpb::MemberRemoveRequest request;
-      request.set_id(listed.id);
-      return AskLeader("/etcdserverpb.Cluster/MemberRemove", request.SerializeAsString());
-    }
-    return true;
-  }
-
-  bool AddToCluster(SimMember* member) {
-    etcdserverpb::MemberAddRequest request;
-    request.add_peerurls(member->peer_urls().front());
-    request.set_islearner(Flags(member).IsAuto());
-    if (Leader() != nullptr) listed_ = Leader()->server().cluster().members();
-    return AskLeader("/etcdserverpb.Cluster/MemberAdd", request.SerializeAsString());
-  }
-
-  bool TakeVariables(SimMember* member) {
-    machines_.SetList(member, /*lists_all=*/false);
-    Flags(member).initial_cluster_state = "existing";
-    for (SimMember* const other : all_) {
-      const auto is_it = [other](const auto& one) { return one.HasAnyOf(other->peer_urls()); };
-      if (std::ranges::none_of(listed_, is_it)) continue;
-      Flags(member).initial_cluster.push_back(
-          {other->name(), Flags(other).initial_advertise_peer_urls});
-    }
-    return true;
-  }
-
-  bool FollowAdvice() {
-    if (IsWhole()) return false;
-    machines_.Note("the members say:" + Reasons());
-    if (SimMember* const leader = Leader()) return JoinAllTo(leader);
-    for (SimMember* const member : all_) {
-      if (machines_.Says(member, server::kPageOnTimelines)) {
-        const std::string newest = machines_.Catalog().timelines.back().id.Name();
-        for (SimMember* const one : all_) Flags(one).backup.restore_timeline = newest;
-        return Follow(member, Remedy::kRestoreAtStart, {});
-      }
-      if (Printed(member, Remedy::kRestoreAtStart))
-        return Follow(member, Remedy::kRestoreAtStart, {});
-      if (!machines_.Says(member, "holds a cluster of one")) continue;
-      // The operator keeps the first of several clusters of one.
-      JoinAllTo(member);
-      Restart(member);
-      return true;
-    }
-    return RegainQuorum();
-  }
-
-  bool JoinAllTo(SimMember* kept) {
-    bool has_effect = false;
-    for (SimMember* const member : all_) {
-      if (member == kept) continue;
-      const server::Setup own = SetupOf(Flags(member), member->id());
-      if (const auto setup = Printed(member, Remedy::kJoinAgain)) {
-        Follow(member, Remedy::kJoinAgain, *setup);
-      } else if (const auto marked = Printed(member, Remedy::kDeleteMark)) {
-        Follow(member, Remedy::kDeleteMark, *marked);
-      } else if (member->running() && HistoryOf(member) != HistoryOf(kept)) {
-        Follow(member, Remedy::kJoinAgain, own);  // doctor reports two clusters
-      } else if (!member->alive()) {
-        Follow(member, Remedy::kStartMember, own);
-      } else {
-        continue;
-      }
-      has_effect = true;
-    }
-    return has_effect;
-  }
-
-  // Tries each member, and overrules a refusal only where that is offered and nothing else helps.
-  bool RegainQuorum() {
-    for (const bool may_overrule : {false, true}) {
-      for (SimMember* const member : all_) {
-        if (machines_.Says(member, "this member is empty")) continue;
-        if (Follow(member, Remedy::kFailOver, SetupOf(Flags(member)))) return true;
-        const bool has_overruled = may_overrule && Printed(member, Remedy::kOverruleFailover) &&
-                                   Follow(member, Remedy::kOverruleFailover, {});
-        Restart(member);
-        if (has_overruled) return true;
-        Settle();
-        if (Leader() != nullptr) return true;
-      }
-    }
+    if (!commands_.RunFailover(member, overrules)) return false;
+    commands_.Restart(member);
     return true;
   }
 
@@ -476,8 +236,9 @@ class Operator {
   Machines machines_;
   const std::vector<SimMember*>& all_ = machines_.all();
   StoryChecker checker_{&machines_};
-  std::vector<SimDisk::Files> images_;      // of each disk
-  std::vector<membership::Member> listed_;  // before the last `member add`
+  Commands commands_{&machines_, &checker_};
+  AdviceFollower advice_{&machines_, &commands_, &checker_};
+  std::vector<SimDisk::Files> images_;  // of each disk
 };
 
 }  // namespace

@@ -17,7 +17,11 @@ ROOT = Path(__file__).resolve().parents[3]
 # By the folder of the patch.
 SIMULATORS = {"tests/sim/planted": "tests/sim/etcdd_sim",
               "tests/sim/auto/planted": "tests/sim/auto/etcdd_auto_sim",
-              "tests/sim/backup/planted": "tests/sim/backup/etcdd_backup_sim"}
+              "tests/sim/backup/planted": "tests/sim/backup/etcdd_backup_sim",
+              "tests/sim/operator/planted": "tests/sim/operator/etcdd_operator_sim"}
+SEEDS = ["--seed=1", "--seeds=1000"]
+# For the folders whose faults something else than seeds must find.
+SEARCHES = {"tests/sim/operator/planted": ["--combinations", "--shards=7"]}
 
 
 def field(pattern: str, patch: Path) -> str:
@@ -66,7 +70,8 @@ def main() -> int:
     finding = field(r"^Finding: (.+)$", patch)
     with tempfile.TemporaryDirectory() as scratch:
         program = build_simulator(build, patch, Path(scratch))
-        said = subprocess.run([program, "--seed=1", "--seeds=1000", "--stop-at-failure"],
+        search = SEARCHES.get(str(patch.parent.relative_to(ROOT)), SEEDS)
+        said = subprocess.run([program, *search, "--stop-at-failure"],
                               stdout=subprocess.PIPE, text=True, check=False).stdout
     print(said)
     if re.search(f"FAILED: .*({finding})", said):

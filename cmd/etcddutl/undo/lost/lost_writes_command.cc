@@ -22,7 +22,7 @@ void AddLostWritesCommand(CLI::App& backup, std::function<absl::Status()>& run) 
   AddSettingsFlags(command);  // they may be those of an old member, so they name no endpoint
   AddArchiveFlags(command, flags->archive);
   command.get_option("--timeline")
-      ->description("The old timeline. Needed if the archive has several");
+      ->description("The old timeline (default: the one that the running cluster has left last)");
   command
       .add_option("--old-data-dir", flags->old_data_dir,
                   "Read the old history from this directory of a stopped member. It may have "

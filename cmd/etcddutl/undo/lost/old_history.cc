@@ -6,12 +6,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/undo/branch.h"
+#include "cmd/etcddutl/undo/lost/left_timeline.h"
 #include "cmd/etcddutl/undo/lost/stopped_member.h"
-#include "server/backup/archive/expiry.h"
+#include "proto/overview.grpc.pb.h"
 #include "server/backup/replay/rebuild.h"
 #include "server/base/file_system.h"
 #include "server/base/status_macros.h"
 #include "server/config/file_names.h"
+#include "server/membership/peer_identity.h"
 
 namespace etcdd::undo {
 namespace {
@@ -22,7 +24,27 @@ struct OldIdentity {
   std::optional<archive::TimelineId> timeline;
 };
 
-absl::StatusOr<const archive::Timeline*> ChooseOldTimeline(const utl::OpenedArchive& opened,
+// The cluster's bootstrap id, if a failover has made it. Members of 1.4.0 and earlier do not tell.
+absl::StatusOr<std::optional<uint64_t>> FailoverIdOf(client::Client& client) {
+  v1::OverviewResponse overview;
+  const absl::Status status =
+      client.Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), &overview);
+  if (!status.ok() && !absl::IsUnimplemented(status) && !absl::IsPermissionDenied(status)) {
+    return status;
+  }
+  for (const v1::MemberOverview& member : overview.members()) {
+    const auto told = membership::ParsePeerIdentity(member.vitals().peer_identity());
+    if (told.has_value() && (told->bootstrap.origin == membership::Origin::kFailedOver ||
+                             told->bootstrap.origin == membership::Origin::kForced)) {
+      return std::optional(told->bootstrap.value);
+    }
+  }
+  return std::optional<uint64_t>();
+}
+
+absl::StatusOr<const archive::Timeline*> ChooseOldTimeline(const LostWritesFlags& flags,
+                                                           const utl::OpenedArchive& opened,
+                                                           client::Client& client,
                                                            const std::string& own) {
   replay::Timelines others = opened.timelines;
   std::erase(others, TimelineWithName(opened.catalog, own));
@@ -32,23 +54,35 @@ absl::StatusOr<const archive::Timeline*> ChooseOldTimeline(const utl::OpenedArch
                      ". Give the endpoints of the new cluster, and the old cluster's --timeline or "
                      "--old-data-dir"));
   }
-  if (others.size() == 1) return others.front();
-  replay::Timelines unsettled = others;
-  std::erase_if(unsettled, [&](const archive::Timeline* one) {
-    return one->chains.empty() || (opened.catalog.IsSuperseded(*one) &&
-                                   archive::LeftBehindBy(opened.catalog, *one) == nullptr);
-  });
-  if (unsettled.size() == 1) return unsettled.front();
-  return absl::FailedPreconditionError(
-      "the archive has several other timelines. Choose the old one with --timeline:" +
-      utl::TimelineLines(*opened.store, others));
+  if (flags.archive.timeline.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(const std::optional<uint64_t> failover_id, FailoverIdOf(client));
+    const archive::Timeline* const left = FindLeftTimeline(opened.catalog, own, failover_id);
+    if (left != nullptr) return left;
+  } else if (others.size() == 1) {
+    return others.front();
+  }
+  return absl::FailedPreconditionError(absl::StrCat(
+      others.size() > 1 ? "the archive has several other timelines"
+                        : "the archive lacks the timeline that this cluster has left",
+      ". A timeline from before a restore includes any mistake that the restore has undone. "
+      "Choose the old one with --timeline:",
+      utl::TimelineLines(*opened.store, others)));
 }
 
-absl::StatusOr<OldIdentity> LoadTimeline(const utl::OpenedArchive& opened, const std::string& own,
-                                         const utl::ScratchDir& scratch,
+absl::StatusOr<OldIdentity> LoadTimeline(const LostWritesFlags& flags,
+                                         const utl::OpenedArchive& opened, client::Client& client,
+                                         const std::string& own, const utl::ScratchDir& scratch,
                                          const replay::ReplayOptions& place, OldHistory& old) {
-  ETCDD_ASSIGN_OR_RETURN(const archive::Timeline* timeline, ChooseOldTimeline(opened, own));
+  ETCDD_ASSIGN_OR_RETURN(const archive::Timeline* timeline,
+                         ChooseOldTimeline(flags, opened, client, own));
   old.timeline = timeline->id.Name();
+  for (const archive::Timeline* other : UnsettledTimelines(opened.catalog, own)) {
+    if (other == timeline || !flags.archive.timeline.empty()) continue;
+    old.warnings.push_back(absl::StrCat(
+        "timeline ", other->id.Name(),
+        " was not read, and may also have writes that this cluster lacks. They include any mistake "
+        "that a restore has undone. --timeline lists them"));
+  }
   ETCDD_ASSIGN_OR_RETURN(
       const replay::RecoveryPlan plan,
       replay::PlanRecovery(opened.catalog, {.timeline = old.timeline, .now = place.clock->Wall()}));
@@ -121,8 +155,8 @@ absl::StatusOr<OldIdentity> LoadDirectory(const LostWritesFlags& flags,
 }  // namespace
 
 absl::StatusOr<OldHistory> OpenOldHistory(const LostWritesFlags& flags,
-                                          const utl::OpenedArchive& opened, Cluster& cluster,
-                                          const utl::ScratchDir& scratch,
+                                          const utl::OpenedArchive& opened, client::Client& client,
+                                          Cluster& cluster, const utl::ScratchDir& scratch,
                                           const replay::ReplayOptions& place) {
   const KeyRange all = RangeOfPrefix("");
   ETCDD_ASSIGN_OR_RETURN(const etcdserverpb::ResponseHeader live, cluster.Header(all.key));
@@ -130,7 +164,7 @@ absl::StatusOr<OldHistory> OpenOldHistory(const LostWritesFlags& flags,
   OldHistory old;
   ETCDD_ASSIGN_OR_RETURN(const OldIdentity identity,
                          flags.old_data_dir.empty()
-                             ? LoadTimeline(opened, own, scratch, place, old)
+                             ? LoadTimeline(flags, opened, client, own, scratch, place, old)
                              : LoadDirectory(flags, opened, scratch, place, old));
   const Descent descent = identity.timeline.has_value()
                               ? FindDescent(opened.catalog, *identity.timeline, own)

@@ -12,6 +12,7 @@
 #include "server/backup/replay/recovery_plan.h"
 #include "server/backup/replay/time_target.h"
 #include "server/base/status_macros.h"
+#include "server/membership/revision_reuse.h"
 
 namespace etcdd::archive {
 namespace {
@@ -80,11 +81,56 @@ const Origin* OriginFrom(const Timeline& parent, const Timeline& child) {
   return found == child.origins.end() ? nullptr : &*found;
 }
 
-Rival::Kind KindOfRival(const Timeline& own, const Timeline& other, bool is_live) {
+// Where this cluster's history has left an ancestor.
+struct Branch {
+  const Timeline* parent = nullptr;
+  const Timeline* child = nullptr;
+  const Origin* origin = nullptr;
+
+  bool LacksWrites() const { return parent->newest.revision > origin->branch_revision; }
+  bool RepeatsRevisions() const {
+    int64_t first = std::max(origin->branch_revision, origin->first_own_revision - 1);
+    // The record lacks the bump of a member that was ahead of the archive.
+    if (child->cause == Cause::kForced && !child->spans.empty()) {
+      first = std::max(first, child->spans.front().first.revision);
+    }
+    return membership::FindRevisionReuse(
+               {.headroom = first - parent->newest.revision, .may_lack_writes = LacksWrites()}) !=
+           membership::RevisionReuse::kNone;
+  }
+};
+
+// The branch from `other`, if that is an ancestor of `own`.
+std::optional<Branch> BranchFrom(const Catalog& catalog, const Timeline& other,
+                                 const Timeline& own) {
+  if (const Origin* origin = OriginFrom(other, own)) return Branch{&other, &own, origin};
+  for (const Origin* origin : LineageOf(catalog, own)) {
+    if (origin->parent == other.id) return Branch{&other, catalog.Find(origin->timeline), origin};
+  }
+  return std::nullopt;
+}
+
+// The operator must hear of lost writes before an `accept-loss` gives them up.
+const Timeline& ChooseRival(const Catalog& catalog, const Timeline& own) {
+  const replay::Timelines meant = replay::TimelinesMeant(replay::TimelinesNamed(catalog, ""), {});
+  for (const Timeline* other : meant) {
+    const std::optional<Branch> branch = BranchFrom(catalog, *other, own);
+    if (branch.has_value() && branch->LacksWrites()) return *other;
+  }
+  return *(meant.front() == &own ? meant.back() : meant.front());
+}
+
+Rival::Kind KindOfAncestor(const Branch& branch, bool is_live) {
   using enum Rival::Kind;
-  // A copy beside its live parent is a clone. Otherwise the disks were rolled back.
-  if (const Origin* origin = OriginFrom(other, own))
-    return is_live && origin->IsBesideParent() && own.cause != Cause::kForced ? kEarlier : kParent;
+  if (!branch.origin->IsBesideParent() || branch.child->cause == Cause::kForced) return kParent;
+  // A copy beside its live parent is a clone.
+  if (is_live) return kEarlier;
+  const bool is_moved = branch.origin->reason == Origin::Reason::kCopy && !branch.LacksWrites();
+  return is_moved ? kOriginal : kParent;
+}
+
+Rival::Kind KindOfRival(const Timeline& own, const Timeline& other) {
+  using enum Rival::Kind;
   if (OriginFrom(own, other) != nullptr) return other.cause == Cause::kForced ? kSuccessor : kOther;
   // Whoever restored this cluster has chosen among the timelines that were there.
   const bool is_restored =
@@ -103,16 +149,21 @@ absl::Status CheckIsChosen(const Catalog& catalog, const Timeline& own, const Ex
         absl::StrCat("--backup-restore-timeline does not name this cluster's timeline, ",
                      own.id.Name(), ". Remove the flag"));
   }
-  const replay::Timelines meant = replay::TimelinesMeant(replay::TimelinesNamed(catalog, ""), {});
-  const Timeline& other = *(meant.front() == &own ? meant.back() : meant.front());
+  const Timeline& other = ChooseRival(catalog, own);
   const bool is_live = IsLiveBeside(own, other, expected);
-  result->rival =
-      Rival{other.id.Name(), KindOfRival(own, other, is_live), !other.chains.empty(), is_live};
-  if (result->rival->kind == Rival::Kind::kParent) {
-    result->repeats_revisions = !OriginFrom(other, own)->SkipsRevisions();
+  const std::optional<Branch> branch = BranchFrom(catalog, other, own);
+  const Rival::Kind kind = branch ? KindOfAncestor(*branch, is_live) : KindOfRival(own, other);
+  result->rival = Rival{other.id.Name(), kind, !other.chains.empty(), is_live};
+  if (kind == Rival::Kind::kOriginal) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "several clusters have written to the archive. This one has all writes of timeline ",
+        other.id.Name(), ", and left it with another member name, machine or data directory"));
+  }
+  if (kind == Rival::Kind::kParent) {
+    result->repeats_revisions = branch->RepeatsRevisions();
     return absl::FailedPreconditionError(
         absl::StrCat("several clusters have written to the archive. This one left timeline ",
-                     other.id.Name(), " at revision ", OriginFrom(other, own)->branch_revision,
+                     other.id.Name(), " at revision ", branch->origin->branch_revision,
                      ", which goes on to ", replay::PositionText(other.newest)));
   }
   return absl::FailedPreconditionError(absl::StrCat(

@@ -39,6 +39,7 @@ struct Expectation {
 struct Rival {
   enum class Kind : uint8_t {
     kParent,     // this cluster was forced, restored or rolled back from it, and it went on
+    kOriginal,   // this cluster has all its writes, in a moved, copied or renamed directory
     kEarlier,    // it was there before this cluster, so it may be the real backup
     kSuccessor,  // a failover has replaced this cluster with it
     kOther,      // of a test system, a clone or a failed attempt
@@ -81,7 +82,7 @@ struct DryRun {
   std::vector<std::string> left_timelines;
   std::optional<int64_t> files_lost_before;  // a revision
 
-  bool repeats_revisions = false;       // it has left a timeline without a bump
+  bool repeats_revisions = false;       // it uses revisions of the rival again
   std::set<std::string> restored_from;  // the ancestors that an operator has left by a restore
 };
 

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/datadir/bootstrap_id_file.h"
+#include "server/health/advice.h"
 
 namespace etcdd::archive {
 namespace {
@@ -145,6 +146,10 @@ void RecoveryCheck::OnResult(DryRun result) {
   if (!result.left_behind.empty() && last_.left_behind.empty()) {
     ETCDD_LOG(kWarn, "the backup has writes that this cluster lacks",
               {{"detail", result.left_behind}});
+  }
+  if (result.repeats_revisions && !last_.repeats_revisions) {
+    ETCDD_LOG(kWarn, "this cluster uses revisions again that the backup has with other writes",
+              {{"detail", result.failure}, {"remedy", server::kRestartClients}});
   }
   if (!result.other_cluster.empty() && last_.other_cluster.empty()) {
     ETCDD_LOG(kError, "two clusters are live and write to this backup; stop one of them",

@@ -105,15 +105,36 @@ class KubeadmSteps:
         for node in nodes:
             node.do("mv kube-controller-manager.yaml manifests/")
 
-    def replace_member(self, node, *edits):
-        set_aside, endpoints, listing, remove, add, excerpt, *start = self.below("Replace a member")
-        self.stop_pod(node, "etcd")
-        self.follow([set_aside, endpoints], node)
+    def replace_member(self, node, *edits, after_failover=False):
+        (set_aside, endpoints, listing, remove, add, excerpt,
+         start, promote, health) = self.below("Replace a member")
+        if not after_failover:
+            self.stop_pod(node, "etcd")
+        node.do(f"[ ! -e /var/lib/etcd/member ] || {_text(set_aside)}")
+        self.follow([endpoints], node)
         node.insist(f"members=$({_text(listing)})")
-        own_id = re.search(rf"(\w+), started, {node.name},", node.do('echo "$members"'))[1]
-        self.follow([_replaced(remove, "ID", own_id), add], node)
-        _edit_copy(node, _merging(excerpt), *edits)
-        self.follow(start, node)
+        if not after_failover:
+            own_id = re.search(rf"(\w+), started, {node.name},", node.do('echo "$members"'))[1]
+            self.follow([_replaced(remove, "ID", own_id)], node)
+        node.insist(f"added=$({_text(add)})")
+        said = node.do('echo "$added"')
+        self.assertIsNone(add.fault(0, said))
+        shown = re.search("--initial-cluster=(.*)", excerpt.text)[1]
+        printed = re.search('ETCD_INITIAL_CLUSTER="(.*)"', said)[1]
+        _edit_copy(node, _merging(_replaced(excerpt, shown, printed)), *edits)
+        self.follow([start], node)
+        node.insist(_replaced(promote, "ID", re.search(r"Member +(\w+) added", said)[1]).text)
+        self.follow([health], node)
+
+    def fail_over(self, survivor, *lost, has_archive=False):
+        for node in *lost, survivor:
+            self.stop_pod(node, "etcd")
+        for step in self.below("When the quorum is lost"):
+            if has_archive and " failover " in step.text:
+                step = dataclasses.replace(step,
+                                           text=f"{_text(step)} -- --backup-url=file://{ARCHIVE}",
+                                           printed=[*step.printed, "the archive: raft index ..."])
+            self.follow([step], survivor)
 
     def roll_back_member(self, node):
         self.follow(self.below("Member by member"), node)

@@ -119,6 +119,12 @@ class Machine:
                            f'#!/bin/sh\nexec {interpreter} {_HERE / script} {name} "$@"\n',
                            0o755)
 
+    def renumber(self, ip):
+        """Gives the machine another address in place of its own."""
+        self.do(f"ip address del {self.ip}/24 dev eth0 && ip address add {ip}/24 dev eth0")
+        (scratch() / f"{self.ip}.pid").rename(scratch() / f"{ip}.pid")
+        self.ip = ip
+
     def path(self, path):
         """Where the test finds a file of this machine."""
         return self._folder / path[1:] if path.startswith("/") else self.home / path

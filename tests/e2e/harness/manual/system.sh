@@ -44,13 +44,17 @@ case $* in
     exec cp "/proc/$shell/cwd/${2#*:}" .
     ;;
   'systemctl daemon-reload') ;; # each start reads the unit
-  'systemctl is-enabled '*) exit 1 ;; # these machines never boot
+  # These machines never boot, so no service counts as enabled.
+  'systemctl is-enabled '*) [ ! -e "/run/$last.disabled" ] || echo disabled && exit 1 ;;
+  "systemctl disable $last") touch "/run/$last.disabled" ;;
   'systemctl is-active '*) find_state && echo $state && [ $state = active ] || exit 3 ;;
   "systemctl show "*" Id $last") echo "$last.service" ;;
   "systemctl show "*" MainPID $last") find_state && echo "$pid" ;;
+  "systemctl show "*" InvocationID $last") cat "/run/$last.pid" ;;
   "systemctl show "*" SubState $last") find_state && echo $substate ;;
   "systemctl show "*" StatusText $last") ;;
   # A service counts as installed once it has a journal.
-  "systemctl cat $last" | "systemctl enable $last") [ -e "/run/$last.log" ] ;;
+  "systemctl cat $last") [ -e "/run/$last.log" ] ;;
+  "systemctl enable $last") [ -e "/run/$last.log" ] && rm -f "/run/$last.disabled" ;;
   *) exec /usr/bin/python3 -S "${0%.sh}.py" "$@" ;;
 esac

@@ -116,6 +116,48 @@ TEST_F(Recovery, AMovedAndForcedMemberCanTakeThePlaceOfItsParent) {
   EXPECT_EQ(Ask(b_).failure, "");
 }
 
+TEST_F(Recovery, AMemberThatWasMovedTwiceLacksNothingAndCanTakeThePlaceOfBoth) {
+  Start();
+  a_.archiver.reset();
+  b_.is_leader = true;
+  for (int move = 0; move < 2; ++move) {
+    ++b_.fingerprint;
+    b_.Start();
+    WriteOn(b_, 3, 1);
+    const DryRun found = Ask(b_);
+    EXPECT_EQ(found.rival.value().kind, Rival::Kind::kOriginal);
+    EXPECT_FALSE(found.repeats_revisions);
+  }
+  AcceptLossOfB();
+  EXPECT_EQ(Ask(b_).failure, "");
+}
+
+TEST_F(Recovery, AMoveDoesNotHideTheRollbackAfterOrBeforeIt) {
+  Start();
+  a_.archiver.reset();
+  b_.is_leader = true;
+  const auto move = [this] {
+    ++b_.fingerprint;
+    b_.Start();
+    WriteOn(b_, 3, /*history=*/b_.fingerprint);
+  };
+  move();
+  const std::string rolled_back = b_.status().timeline;
+  b_.archiver.reset();
+  const std::string snap_dir = server::DataDir("/data").SnapDir();
+  LocalRecord record = ReadLocalRecord(b_.disk, snap_dir).value();
+  b_.log.resize(b_.log.size() - 2);
+  record.index = b_.index();
+  record.revision = b_.revision();
+  ASSERT_TRUE(WriteLocalRecord(b_.disk, snap_dir, record).ok());
+  for (int moves = 0; moves < 2; ++moves) {
+    move();
+    const DryRun found = Ask(b_);
+    EXPECT_EQ(found.rival.value().timeline, rolled_back);
+    EXPECT_TRUE(found.repeats_revisions);
+  }
+}
+
 TEST_F(Recovery, TheLongestRetentionCountsAlsoWhileItsMemberIsDown) {
   a_.peers = {{"b", absl::Seconds(1000), ""}};
   a_.Start(Short());

@@ -69,6 +69,15 @@ function summaryText(summary) {
     .replace('a member may fail', 'it can lose a member');
 }
 
+// The summary does not begin with the quorum, because scripts know its first words.
+// A member that has a leader may only fail to dial the others, while the cluster takes writes.
+/** @param {Message} overview */
+function headline({summary, leader, conditions = []}) {
+  const lacksQuorum = !leader &&
+    conditions.some((/** @type {Message} */ {name}) => name === 'no_quorum');
+  return (lacksQuorum ? 'There is no quorum. ' : '') + summaryText(summary);
+}
+
 /** @param {string} question @param {Message} answer @param {string[]} extent of a yes */
 function answerCard(question, answer, ...extent) {
   const words = answer.verdict === 'YES' ?
@@ -112,7 +121,7 @@ function verdict(overview) {
   const color = worst ? COLORS[worst] : conditions.length > 0 ? 'unknown' : 'good';
   const faults = grouped(conditions, ({name, remedy}) => `${name} ${remedy}`);
   return h('div', {class: 'stack'},
-    h('section', {class: `verdict ${color}`}, h('h1', {}, summaryText(overview.summary)),
+    h('section', {class: `verdict ${color}`}, h('h1', {}, headline(overview)),
       faults.length > 0 && h('ul', {}, ...faults.map((shared) => faultItem(overview, shared)))),
     answerCards(overview), ...memberNotes(overview.members));
 }

@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+"""Two histories meet over real peer connections. tests/sim/operator has all combinations."""
+
+import unittest
+
+import api
+import etcdctl
+import released
+from auto_case import AutoCase, kill, launch, side_by_side, wipe
+from doctor_case import names, utl
+
+YIELDS = "knows this member from another cluster"
+
+
+class EmptiedFirstMemberTest(AutoCase):
+    def grown(self, program=None):
+        """As with kubeadm: the first member lists only itself, and the others were added."""
+        first, = self.found(self.planned(1, state="new"))
+        first.args += ["--initial-cluster", self.shop.initial_cluster()]
+        for _ in range(2):
+            m = self.shop.joiner()
+            m.program = program or m.program
+            request = api.message("MemberAddRequest")(peerURLs=[m.peer_url])
+            self.ask(first, lambda client, request=request: client.MemberAdd(request, timeout=5))
+            self.await_ready(m.launch())
+        return list(self.shop.members)
+
+    def test_it_stops_serving_for_good_and_keeps_its_writes(self):
+        first, *others = self.grown()
+        kill(*others)
+        wipe(first)
+        self.await_ready(first.launch())
+        self.ask(first, lambda client: client.put(b"meanwhile", b"v"))
+        launch(*others)
+        self.assert_waits(first, YIELDS)
+        self.assert_waits(first, "has revision 2, and the other was created empty")
+        self.assert_waits(first, "its files keep the writes")
+        self.await_doctor_waits(first)
+        self.ask(others[0], lambda client: client.put(b"later", b"v"))
+        kill(first, *others)
+        self.assertIn(YIELDS, utl("failover", "--", *first.command()[1:]).stderr)
+        self.assert_waits(first.launch(), YIELDS)
+
+    def test_a_leftover_force_flag_does_not_make_its_empty_store_count(self):
+        first, *others = self.grown()
+        kill(*others)
+        wipe(first)
+        first.args += ["--force-new-cluster"]
+        self.await_ready(first.launch())
+        first.kill()
+        self.await_ready(first.launch())
+        launch(*others)
+        self.assert_waits(first, YIELDS)
+
+    def test_peers_of_an_earlier_release_stop_it_too(self):
+        first, *_ = self.grown(released.program("1bfefc37"))
+        wipe(first)
+        self.assert_waits(first.launch(), YIELDS)
+
+    def test_a_survivor_that_has_removed_it_stops_it_too(self):
+        first, survivor, last = self.grown()
+        kill(survivor, last)
+        wipe(first)
+        survivor.args += ["--force-new-cluster"]
+        self.await_ready(survivor.launch())
+        self.assert_waits(first.launch(), YIELDS)
+
+    def test_a_stranger_at_its_address_goes_on(self):
+        first, *_ = self.grown()
+        wipe(first)
+        first.args += ["--initial-cluster-token=another"]
+        self.await_ready(first.launch())
+        first.wait_for_log("request cluster ID mismatch")
+        self.ask(first, lambda client: client.put(b"own", b"v"))
+        self.assertNotIn("other_cluster", names(self.report_where(lambda _: True, first)))
+
+
+class SwappedAddressesTest(AutoCase):
+    def test_no_member_is_told_to_give_up_its_own_files(self):
+        a, b, _ = members = self.found(self.planned(3))
+        for m in members:
+            m.terminate()
+        a.peer_port, b.peer_port = b.peer_port, a.peer_port
+        a.peer_url, b.peer_url = b.peer_url, a.peer_url
+        for m in members:
+            m.args += ["--initial-cluster", self.shop.initial_cluster(),
+                       "--initial-advertise-peer-urls", m.peer_url]
+        launch(*members)
+        for m in a, b:
+            m.wait_for_log("restarting local member")
+            self.assertNotIn("holds the files of", m.log_text())
+
+
+class RestoredAloneTest(AutoCase):
+    def restored(self):
+        """Three stopped members, of which the first was restored as a cluster of one."""
+        first, *_ = members = self.found(self.planned(3))
+        snapshot = first.scratch + "/snapshot.db"
+        self.assertEqual(etcdctl.Etcdctl(first.endpoint).run("snapshot", "save", snapshot).code, 0)
+        kill(*members)
+        wipe(first)
+        done = utl("snapshot", "restore", snapshot, "--data-dir", first.data_dir, "--name",
+                   first.name, "--initial-cluster", f"{first.name}={first.peer_url}",
+                   "--initial-advertise-peer-urls", first.peer_url)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return members
+
+    def test_it_goes_on_beside_stale_members_and_both_sides_say_so(self):
+        first, *stale = self.restored()
+        self.ask(first.launch(), lambda client: client.put(b"new", b"v"))
+        launch(*stale)
+        for m in first, stale[0]:
+            m.wait_for_log("two clusters run, and this member goes on with its own data")
+            self.report_where(lambda said: {"other_cluster", "two_clusters"} & {*names(said)}, m)
+        first.kill()
+        self.assertEqual(self.ask(first.launch(), lambda client: client.value(b"new")), b"v")
+
+    def test_its_first_start_waits_while_the_former_cluster_runs(self):
+        first, *former = self.restored()
+        launch(*former)
+        self.ask(former[0], lambda client: client.put(b"later", b"v"))
+        self.assert_waits(first.launch(), "was restored at an unknown time and has revision 2,")
+        kill(first, *former)
+        self.assertEqual(self.ask(first.launch(), lambda client: client.value(b"k")), b"v")
+
+
+def load_tests(loader, *_):
+    return side_by_side(loader, EmptiedFirstMemberTest, SwappedAddressesTest, RestoredAloneTest)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -33,11 +33,16 @@ etcdd_library(
   PRIVATE_DEPENDS etcdd_rocks_backend)
 
 # init. The binary holds the scripts as string literals, which are compiled apart.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS init/install.sh cluster/remote.sh)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS init/install.sh cluster/remote.sh
+  cluster/restore.sh cluster/session.sh)
 file(READ init/install.sh install_script)
 file(CONFIGURE OUTPUT embedded/init_install_script.inc
   CONTENT "R\"script(@install_script@)script\"\n" @ONLY)
-file(READ cluster/remote.sh remote_script)
+set(remote_script "")
+foreach(part remote restore session)
+  file(READ cluster/${part}.sh text)
+  string(APPEND remote_script "${text}")
+endforeach()
 file(CONFIGURE OUTPUT embedded/cluster_remote_script.inc
   CONTENT "R\"script(@remote_script@)script\"\n" @ONLY)
 set_source_files_properties(init/scripts.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -53,16 +58,21 @@ etcdd_library(
 target_include_directories(etcdd_utl_init PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/embedded)
 
 # cluster. The planner stands alone, for its model test.
-etcdd_library(NAME etcdd_utl_cluster_plan SOURCES cluster/plan.cc HEADERS cluster/plan.h
+etcdd_library(NAME etcdd_utl_cluster_plan SOURCES cluster/last_seen.cc cluster/plan.cc
+  cluster/restore_plan.cc
+  HEADERS cluster/last_seen.h cluster/plan.h cluster/restore_plan.h
   PRIVATE_DEPENDS etcdd_base)
 etcdd_library(
   NAME etcdd_utl_cluster
   SOURCES cluster/apply.cc cluster/desired_state.cc cluster/fleet.cc cluster/probe.cc
-    cluster/remote_shell.cc cluster/restore.cc cluster/status.cc
+    cluster/remote_shell.cc cluster/restore.cc cluster/status.cc cluster/package.cc
+    cluster/restore_record.cc
   HEADERS cluster/commands.h cluster/desired_state.h cluster/fleet.h cluster/probe.h
+    cluster/package.h cluster/restore_record.h
     cluster/remote_shell.h
   DEPENDS etcdd_utl_cluster_plan etcdd_utl_init
-  PRIVATE_DEPENDS etcdd_backup_stream etcdd_client etcdd_objects etcdd_replay etcdd_stubs)
+  PRIVATE_DEPENDS etcdd_backup_stream etcdd_client etcdd_datadir etcdd_membership etcdd_objects
+    etcdd_replay etcdd_stubs)
 
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc

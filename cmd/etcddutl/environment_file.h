@@ -1,7 +1,9 @@
 #pragma once
 
-// Files of variables. A member's has the syntax of systemd's EnvironmentFile= (systemd.exec(5), as
-// of version 254). It has comments, quotes and backslashes, but expands and runs nothing.
+// The one reader for files of variables. A member's has the syntax of systemd's EnvironmentFile=
+// (systemd.exec(5)). It has comments, quotes and backslashes, but expands and runs nothing.
+//
+// Errors quote no value, because it may be a secret.
 
 #include <map>
 #include <string>
@@ -12,11 +14,15 @@
 namespace etcdd::utl {
 
 // The last value of each name. The names include those that systemd ignores, such as "export A".
-// Errors quote no value, because it may be a secret.
+// It refuses a file from which two versions of systemd would take different settings.
 absl::StatusOr<std::map<std::string, std::string>> ParseEnvironmentFile(std::string_view text);
 
-// The ETCDCTL_* variables that a shell would set, for a client's file in `folder`. It refuses a
-// line that may change them in a way that only a shell knows, and names its number.
+// What systemd 254 and later take from the file. It refuses nothing, so use it only for a file
+// that is installed already.
+std::map<std::string, std::string> InstalledVariables(std::string_view text);
+
+// The ETCDCTL_* variables of a client's file in `folder`, which may be for a shell or for systemd.
+// It refuses a line that may change them in a way that only a shell knows, and names its number.
 absl::StatusOr<std::map<std::string, std::string>> ParseClientFile(std::string_view text,
                                                                    const std::string& folder);
 

@@ -98,8 +98,11 @@ void ArrangeHelp(CLI::App& app) {
     }
   }
   app.footer(
-      "Each command has its own --help. On a terminal, a command that can lose data shows its\n"
-      "plan and asks first; --yes skips the question.");
+      "Each command has its own --help. Only these show their plan and ask before they change\n"
+      "data: restore, undo, cluster apply, cluster restore, backup delete-timeline and\n"
+      "migrate-cluster --finish. quota set asks before it raises the feature level.\n"
+      "--yes skips the question. The others act at once, also failover, backup prune and\n"
+      "snapshot restore. Try --dry-run first where a command has it.");
 }
 
 }  // namespace etcdd::utl

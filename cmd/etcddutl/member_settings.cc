@@ -18,6 +18,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
+#include "cmd/etcdd/flag_table.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcdd/yaml_value.h"
 #include "cmd/etcddutl/environment_file.h"
@@ -34,6 +37,7 @@ namespace {
 constexpr char kDataDirType[] = "PATH";
 // The defaults of etcdd.service apply to this file, even if it sets nothing.
 constexpr char kServiceSettingsPath[] = "/etc/default/etcdd";
+constexpr char kServiceDataDir[] = "/var/lib/etcdd";
 
 bool IsOfService(const std::string& path) {
   std::error_code error;
@@ -72,8 +76,42 @@ void FindFilesBeside(const std::filesystem::path& path,
   }
 }
 
+// Whether this variable can say which member, files or archive the command works on.
+bool NamesTarget(const std::string& name, SettingsUse use) {
+  if (name.ends_with("_CLIENT_URLS") || name.ends_with("_CONFIG_FILE")) return true;
+  return use == SettingsUse::kAll && (name.ends_with("_DIR") || name.ends_with("_BACKUP_URL"));
+}
+
+// Refuses an `export` that leads a shell to another member or archive than systemd.
+absl::Status CheckExports(const std::string& path, SettingsUse use,
+                          std::map<std::string, std::string> variables) {
+  const bool sets_any = std::ranges::any_of(
+      variables, [](const auto& one) { return one.first.starts_with("ETCD_"); });
+  variables.emplace("ETCD_DATA_DIR", kServiceDataDir);
+  for (const auto& [words, value] : variables) {
+    absl::string_view rest = words;
+    if (!absl::ConsumePrefix(&rest, "export")) continue;
+    const std::string name(absl::StripLeadingAsciiWhitespace(rest));
+    const auto plain = variables.find(name);
+    if (!name.starts_with("ETCD_")) continue;
+    if (sets_any && plain != variables.end() && plain->second == value) continue;
+    if (sets_any && !NamesTarget(name, use)) continue;  // it gets a warning
+    return Mistake(
+        path, absl::StrCat("a shell reads the line \"", words,
+                           "=\", and systemd ignores it. Delete that line, or the word export"));
+  }
+  return absl::OkStatus();
+}
+
+// Whether a flag says which member is meant, so that --env-file need not.
+bool HasOtherTarget(const CLI::App& command) {
+  const CLI::Option* const endpoints = command.get_option_no_throw("--endpoints");
+  return command.count("--config-file") > 0 || (endpoints != nullptr && endpoints->count() > 0);
+}
+
 // The variables that etcdd.service gives the member, as NAME=value.
-absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path) {
+absl::StatusOr<std::vector<std::string>> LoadEnvironment(const CLI::App& command, SettingsUse use) {
+  const auto path = command["--env-file"]->as<std::string>();
   ETCDD_ASSIGN_OR_RETURN(const std::string text, ReadEnvFile(path));
   auto variables = ParseEnvironmentFile(text);
   if (!variables.ok()) return Mistake(path, variables.status().message());
@@ -81,20 +119,20 @@ absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path
     return std::ranges::any_of(*variables,
                                [&](const auto& one) { return one.first.starts_with(prefix); });
   };
-  for (const auto& [name, value] : *variables) {
-    const bool names_target = name.ends_with("_DIR") || name.ends_with("_CLIENT_URLS") ||
-                              name.ends_with("_BACKUP_URL") || name.ends_with("_CONFIG_FILE");
-    if (!name.starts_with("export") || !absl::StrContains(name, "ETCD_")) continue;
-    if (has("ETCD_") && !names_target) continue;  // it gets the warning below
-    return Mistake(
-        path, absl::StrCat("a shell reads the line \"", name,
-                           "=\", and systemd ignores it. Delete that line, or the word export"));
-  }
-  if (!has("ETCD_") && !has("AWS_") && !IsOfService(path)) {
-    return Mistake(path,
-                   absl::StrContains(text, "ETCDCTL_")
-                       ? "these are a client's settings. Give a member's, such as its etcdd.env"
-                       : "it sets no variable of etcdd. Give YAML with --config-file");
+  // Only systemd reads the service's file.
+  if (!IsOfService(path) && !HasOtherTarget(command)) {
+    ETCDD_RETURN_IF_ERROR(CheckExports(path, use, *variables));
+    const bool is_of_client = absl::StrContains(text, "ETCDCTL_");
+    const bool has_proxy = std::ranges::any_of(
+        *variables, [](const auto& one) { return absl::EndsWithIgnoreCase(one.first, "_proxy"); });
+    // A command that takes a URL may need the file only to reach that archive.
+    const CLI::Option* const url = command.get_option_no_throw("URL");
+    if (!has("ETCD_") && !has("AWS_") && !(has_proxy && url != nullptr && url->count() > 0)) {
+      return Mistake(path,
+                     is_of_client
+                         ? "these are a client's settings. Give a member's, such as its etcdd.env"
+                         : "it sets no variable of etcdd. Give YAML with --config-file");
+    }
   }
   FindFilesBeside(path, *variables);
   // The caller's keys would win over the member's other sources of credentials.
@@ -104,7 +142,7 @@ absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path
   }
   std::array<char, HOST_NAME_MAX + 1> host{};
   if (gethostname(host.data(), HOST_NAME_MAX) == 0) variables->emplace("ETCD_NAME", host.data());
-  variables->emplace("ETCD_DATA_DIR", "/var/lib/etcdd");
+  variables->emplace("ETCD_DATA_DIR", kServiceDataDir);
   // The caller's token does not fit the member's keys.
   if (variables->contains("AWS_ACCESS_KEY_ID")) variables->emplace("AWS_SESSION_TOKEN", "");
   std::vector<std::string> environment;
@@ -130,14 +168,37 @@ absl::StatusOr<server::Config> ConfigOf(cmd::ParsedFlags parsed, const std::stri
   return Mistake(source, reason);
 }
 
-absl::StatusOr<server::Config> ReadConfig(const std::string& env_file, const std::string& yaml) {
-  std::vector<std::string> environment;
-  if (!env_file.empty()) {
-    ETCDD_ASSIGN_OR_RETURN(environment, LoadEnvironment(env_file));
+// Whether most of these flags' names are a member's. Other programs, such as Patroni and Calico,
+// also have a name and TLS files.
+bool AreOfMember(const std::vector<std::string>& names) {
+  int lead = 0;
+  for (const std::string& name : names) {
+    if (name == "cert-file" || name == "key-file" || name == "trusted-ca-file") continue;
+    lead += cmd::FindFlag(name) != nullptr || name.ends_with("-transport-security") ? 1 : -1;
   }
-  cmd::ParsedFlags parsed =
-      cmd::ParseFlags({"etcdd", "--config-file=" + yaml}, environment, /*reads_secrets=*/false);
-  return ConfigOf(std::move(parsed), yaml.empty() ? env_file : yaml);
+  return lead > 0;
+}
+
+std::vector<std::string> FlagNamesIn(const std::map<std::string, std::string>& variables) {
+  std::vector<std::string> names;
+  for (const auto& [variable, value] : variables) {
+    absl::string_view rest = variable;
+    if (!absl::ConsumePrefix(&rest, "ETCD_") || value.empty()) continue;
+    std::string name = absl::AsciiStrToLower(absl::StrReplaceAll(rest, {{"_", "-"}}));
+    // Installers add variables of their own. Only one with an address hints at another cluster.
+    if (cmd::FindFlag(name) != nullptr || absl::StrContains(value, ':')) {
+      names.push_back(std::move(name));
+    }
+  }
+  return names;
+}
+
+bool ListensOnLocalhost(const server::Config& config) {
+  return std::ranges::any_of(config.listen_client_urls, [&config](const server::Url& url) {
+    return std::ranges::count(config.advertise_client_urls, url.port, &server::Url::port) > 0 &&
+           (url.host == "localhost" || url.host == "127.0.0.1" || url.host == "0.0.0.0" ||
+            url.host == "::" || url.host == "::1");
+  });
 }
 
 }  // namespace
@@ -148,7 +209,7 @@ absl::StatusOr<server::Config> ReadMemberConfig(const CLI::App& command,
   std::vector<std::string> environment;
   if (command.count("--env-file") > 0) {
     source = command["--env-file"]->as<std::string>();
-    ETCDD_ASSIGN_OR_RETURN(environment, LoadEnvironment(source));
+    ETCDD_ASSIGN_OR_RETURN(environment, LoadEnvironment(command, SettingsUse::kAll));
   } else {
     environment = cmd::ProcessEnvironment();
   }
@@ -187,9 +248,16 @@ void RequireUnlessSettings(CLI::App& command, const std::string& name) {
   }
 }
 
-absl::StatusOr<server::Config> ReadSettings(const CLI::App& command) {
-  return ReadConfig(command["--env-file"]->as<std::string>(),
-                    command["--config-file"]->as<std::string>());
+absl::StatusOr<server::Config> ReadSettings(const CLI::App& command, SettingsUse use) {
+  const auto env_file = command["--env-file"]->as<std::string>();
+  const auto yaml = command["--config-file"]->as<std::string>();
+  std::vector<std::string> environment;
+  if (!env_file.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(environment, LoadEnvironment(command, use));
+  }
+  cmd::ParsedFlags parsed =
+      cmd::ParseFlags({"etcdd", "--config-file=" + yaml}, environment, /*reads_secrets=*/false);
+  return ConfigOf(std::move(parsed), yaml.empty() ? env_file : yaml);
 }
 
 absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI::App& command) {
@@ -220,18 +288,23 @@ absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI
   return of_client;
 }
 
-bool NamesClientUrls(const CLI::App& command) {
+bool NamesClientUrls(const CLI::App& command, const server::Config& config) {
   const auto path = command["--env-file"]->as<std::string>();
-  auto variables = ParseEnvironmentFile(ReadEnvFile(path).value_or(""))
-                       .value_or(std::map<std::string, std::string>());
+  auto variables = InstalledVariables(ReadEnvFile(path).value_or(""));
   std::string yaml = command["--config-file"]->as<std::string>();
   if (yaml.empty()) yaml = variables["ETCD_CONFIG_FILE"];
-  if (yaml.empty()) return IsOfService(path) || !variables["ETCD_ADVERTISE_CLIENT_URLS"].empty();
-  const auto keys = cmd::ParseYaml(ReadEnvFile(yaml).value_or("")).value_or(cmd::YamlFile());
-  const auto has = [&keys](const char* key) { return keys.first.entries.contains(key); };
-  // A member's file without client URLs means localhost.
-  return has("advertise-client-urls") ||
-         (!has("listen-client-urls") && (has("name") || has("data-dir")));
+  if (yaml.empty() && IsOfService(path)) return true;
+  std::vector<std::string> names;
+  if (yaml.empty()) {
+    names = FlagNamesIn(variables);
+  } else {
+    const auto file = cmd::ParseYaml(ReadEnvFile(yaml).value_or("")).value_or(cmd::YamlFile());
+    for (const auto& entry : file.first.entries)
+      names.push_back(absl::AsciiStrToLower(entry.first));
+  }
+  // A member that advertises no client URL means localhost.
+  return std::ranges::count(names, "advertise-client-urls") > 0 ||
+         (AreOfMember(names) && ListensOnLocalhost(config));
 }
 
 bool HasSettings(const CLI::App& command) {

@@ -13,6 +13,9 @@
 
 namespace etcdd::utl {
 
+// What a command takes from the settings. A doubt about the rest is no reason to refuse them.
+enum class SettingsUse { kAll, kConnection };
+
 void AddSettingsFlags(CLI::App& command);
 
 // Reads the files as the service would, and sets the flags of the parsed `command` that were not
@@ -29,13 +32,15 @@ void RequireUnlessSettings(CLI::App& command, const std::string& name);
 
 // The settings that the two flags name, without secrets. Requires HasSettings. Changes the
 // environment as ApplySettings does.
-absl::StatusOr<server::Config> ReadSettings(const CLI::App& command);
+absl::StatusOr<server::Config> ReadSettings(const CLI::App& command,
+                                            SettingsUse use = SettingsUse::kAll);
 
 // The ETCDCTL_* variables of --env-file, such as an etcdctl.env from `init`. None for a member's.
 absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI::App& command);
 
 // Whether the settings say where their member serves clients, or are known to mean the default.
-bool NamesClientUrls(const CLI::App& command);
+// `config` is the result of ReadSettings.
+bool NamesClientUrls(const CLI::App& command, const server::Config& config);
 
 // All settings of a member, with its secrets. Without --env-file, this process's ETCD_* variables
 // count. `flags` are more flags of etcdd. Changes the environment as ApplySettings does.

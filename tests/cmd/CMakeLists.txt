@@ -15,5 +15,7 @@ etcdd_test(NAME migration_plan_test SOURCES migration_plan_test.cc migration_run
   DEPENDS etcdd_utl)
 etcdd_test(OPTIMISED NAME cluster_plan_test SOURCES cluster_model.cc cluster_plan_test.cc
   DEPENDS etcdd_base etcdd_utl_cluster_plan)
+etcdd_test(OPTIMISED NAME restore_plan_test SOURCES restore_model.cc restore_plan_test.cc
+  DEPENDS etcdd_base etcdd_utl_cluster_plan)
 etcdd_test(NAME environment_file_test SOURCES environment_file_test.cc DEPENDS etcdd_utl)
 etcdd_test(NAME terminal_test SOURCES terminal_test.cc DEPENDS etcdd_utl)

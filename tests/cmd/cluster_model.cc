@@ -20,9 +20,19 @@ void DescribeMachine(const ModelMachine& real, const ModelDirectory& directory, 
   m.service = real.service;
   m.has_data = real.has_data;
   m.has_copied_secrets = real.has_copy;
-  if (m.is_removed) return;
   m.has_more_revocations = !std::ranges::includes(directory.revoked, real.files.revoked);
-  if (real.files.changes != directory.changes || real.files.revoked != directory.revoked ||
+  m.lacks_revocations = !std::ranges::includes(real.files.revoked, directory.revoked);
+  m.has_more_certificates = !std::ranges::includes(directory.issued, real.issued);
+  if (m.is_removed) return;
+  m.is_disabled = real.is_disabled;
+  m.has_failed_over = real.has_failed_over;
+  m.is_left_behind = real.is_left_behind;
+  const auto seen = directory.last_seen.find(std::stoi(m.name));
+  if (seen != directory.last_seen.end() &&
+      !seen->second.InstalledByOthers(real.Hashes(), directory.Hashes()).empty()) {
+    m.newer_files = "files";
+  }
+  if (real.files.changes != directory.changes ||
       real.files.certificates != directory.certificates) {
     m.stale_files = "files";
   }
@@ -30,6 +40,16 @@ void DescribeMachine(const ModelMachine& real, const ModelDirectory& directory, 
 }
 
 }  // namespace
+
+FileHashes ModelDirectory::Hashes() const {
+  return {{"settings", std::to_string(settings)}, {"certificates", std::to_string(certificates)}};
+}
+
+FileHashes ModelMachine::Hashes() const {
+  if (!is_installed) return {};
+  return {{"settings", std::to_string(settings)},
+          {"certificates", std::to_string(files.certificates)}};
+}
 
 int ModelCluster::Voters() const {
   return static_cast<int>(std::ranges::count(machines, Role::kVoter, &ModelMachine::role));

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/etcddutl/cluster/last_seen.h"
 #include "cmd/etcddutl/cluster/plan.h"
 
 namespace etcdd::utl::cluster {
@@ -20,6 +21,12 @@ struct ModelDirectory {
   std::set<int> revoked;
   int settings = 0;
   int certificates = 0;
+  std::set<int> issued;               // to clients
+  std::map<int, LastSeen> last_seen;  // by machine
+  // The versions that this copy has had, or of whose loss its operator was told.
+  std::set<int> known = {0};
+
+  FileHashes Hashes() const;
 };
 
 struct ModelMachine {
@@ -30,12 +37,19 @@ struct ModelMachine {
   bool is_standby = false;
   bool has_data = false;
   bool has_copy = false;
+  bool is_full = false;  // its system disk
+  bool is_disabled = false;
+  bool has_failed_over = false;
+  bool is_left_behind = false;
+  std::set<int> issued;
   Service service = Service::kStopped;
   ModelDirectory files;  // what was installed last
   int settings = -1;     // with which it has started
   // These two belong to the cluster.
   Role role = Role::kNone;
   bool is_kept_out = false;
+
+  FileHashes Hashes() const;
 };
 
 struct ModelCluster {

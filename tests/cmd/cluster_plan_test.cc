@@ -1,5 +1,6 @@
-// Runs of `cluster apply` against machines that fail, hang and return at any step. Two runs
-// overlap, are killed, and use older copies of the directory.
+// Runs of `cluster apply` against machines that fail, hang, fill up and return at any step. Two
+// runs overlap, vanish, and use older copies of the directory, which are edited too. Some follow a
+// failover.
 
 #include <gtest/gtest.h>
 
@@ -14,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/etcddutl/cluster/last_seen.h"
 #include "cmd/etcddutl/cluster/plan.h"
 #include "server/base/random.h"
 #include "tests/cmd/cluster_model.h"
@@ -26,8 +28,10 @@ constexpr int kForeign = kMachines - 1;
 constexpr int kEvents = 300;
 
 struct ApplyRun {
-  ModelDirectory directory;
-  bool allows_downtime = false;
+  size_t copy = 0;
+  ModelDirectory directory;  // as of the last reading
+  Allowances allows;
+  std::set<int> failed;
   bool is_killed = false;  // its step goes on, and keeps the lock of that machine
   std::set<int> unreached;
   std::set<int> locks;
@@ -58,9 +62,10 @@ class Simulation {
       if (run.has_value() && run->step.has_value()) Complete(*run);
       run.reset();
     }
-    for (ModelMachine& m : cluster_.machines) m.is_off = m.is_cut_off = false;
+    for (ModelMachine& m : cluster_.machines) m.is_off = m.is_cut_off = m.is_full = false;
     if (copies_.back().members.contains(kForeign)) ChangeMembership(kForeign);
     Converge();
+    if (Below(3) == 0 && !testing::Test::HasFailure()) FailOver();
   }
 
  private:
@@ -74,28 +79,42 @@ class Simulation {
     (is_addition ? next.added : next.removed).insert(number);
     (is_addition ? next.removed : next.added).erase(number);
     next.changes += (is_addition ? "add " : "remove ") + std::to_string(number) + "\n";
-    next.settings = ++last_version_;
+    next.settings = NewVersion(next);
+    Succeed(next);
+  }
+
+  int NewVersion(ModelDirectory& directory) {
+    directory.known.insert(++last_version_);
+    return last_version_;
+  }
+
+  // The newest directory changes, and a copy of its earlier state remains.
+  void Succeed(const ModelDirectory& next) {
+    for (std::optional<ApplyRun>& run : runs_) {
+      if (run.has_value() && run->copy == copies_.size() - 1) ++run->copy;
+    }
     copies_.push_back(next);
   }
 
   // Machine 0 always stays. Nothing could tell a first install from a cluster that has moved away.
   void Edit() {
-    const int kind = Below(6);
+    const int kind = Below(7);
     const int number = 1 + Below(kMachines - 1);
     if (copies_.back().members.contains(kForeign)) return ChangeMembership(kForeign);
     if (kind < 3) return ChangeMembership(number);
-    ModelDirectory next = copies_.back();
-    if (kind == 3) next.settings = ++last_version_;
-    if (kind == 4) next.certificates = ++last_version_;
+    if (Below(3) != 0) Succeed(ModelDirectory(copies_.back()));
+    ModelDirectory& next = copies_[copies_.size() - (copies_.size() > 1 && Below(3) == 0 ? 2 : 1)];
+    if (kind == 3) next.settings = NewVersion(next);
+    if (kind == 4) next.certificates = NewVersion(next);
     if (kind == 5) next.revoked.insert(++last_version_);
-    copies_.push_back(next);
+    if (kind == 6) next.issued.insert(++last_version_);
   }
 
   void Accident() {
     const int number = Below(kMachines);
     ModelMachine& m = At(number);
     std::optional<ApplyRun>& run = runs_[static_cast<size_t>(Below(2))];
-    const int kind = Below(12);
+    const int kind = Below(14);
     if (kind == 0) m.is_off = true;
     if (kind == 1) m.is_cut_off = true;
     if (kind == 2 && m.is_installed)
@@ -111,9 +130,11 @@ class Simulation {
       if (run->step.has_value()) run->locks.insert(TargetOf(*run));
     }
     if (kind == 6 && number != 0 && MayLose(number)) Wipe(m);
-    if (kind > 6) {
+    if (kind == 7) m.is_full = true;
+    if (kind == 8) m.is_disabled = m.is_installed;
+    if (kind > 8) {
       for (ModelMachine& each : cluster_.machines) {
-        if (Below(2) == 0) each.is_off = each.is_cut_off = false;
+        if (Below(2) == 0) each.is_off = each.is_cut_off = each.is_full = false;
       }
     }
   }
@@ -144,16 +165,22 @@ class Simulation {
   void Proceed(std::optional<ApplyRun>& run) {
     if (!run.has_value()) {
       run.emplace();
-      run->directory = Below(4) == 0 ? copies_[random_->Uniform(copies_.size())] : copies_.back();
-      run->allows_downtime = Below(4) == 0;
+      run->copy = copies_.size() - 1 - (Below(4) == 0 ? random_->Uniform(copies_.size()) : 0);
+      run->allows = {Below(4) == 0, Below(4) == 0, Below(8) == 0};
       for (int i = 0; i < kMachines; ++i) {
         if (Below(12) == 0) run->unreached.insert(i);
       }
     }
     if (run->step.has_value()) {
-      if (Below(15) == 0) return run.reset();  // the step fails, and is rolled back
-      return Complete(*run);
+      const bool writes =
+          run->step->action != Action::kRemove && run->step->action != Action::kAdmit;
+      if (Below(15) != 0 && !(writes && At(TargetOf(*run)).is_full)) return Complete(*run);
+      // The step fails, and is rolled back.
+      if (!run->step->ChangesOnlyFiles()) return run.reset();
+      run->failed.insert(TargetOf(*run));
+      return run->step.reset();
     }
+    run->directory = copies_[run->copy];
     if (run->is_killed || !Lock(*run)) return run.reset();
     const Step step = Decide(*run);
     if (step.action == Action::kWait ? Below(6) == 0 : !step.IsChange()) run.reset();
@@ -172,15 +199,103 @@ class Simulation {
   }
 
   Step Decide(ApplyRun& run) {
-    const Facts facts = cluster_.Read(run.directory, run.unreached);
-    Step step = NextStep(facts, run.allows_downtime);
+    run.directory = copies_[run.copy];
+    Facts facts = cluster_.Read(run.directory, run.unreached);
+    for (Machine& m : facts.machines) {
+      const int number = std::stoi(m.name);
+      if (run.failed.contains(number)) m.failure = "no space";
+      if (m.is_removed || !m.IsReached()) continue;
+      copies_[run.copy].last_seen[number].NoteMatches(At(number).Hashes(), run.directory.Hashes());
+    }
+    Step step = NextStep(facts, run.allows);
+    if (!step.IsChange()) CheckRevocations(run, facts);
+    if (step.action == Action::kDone) Finish(run);
     if (!step.IsChange()) return step;
     ++(*counts_)[step.action];
-    EXPECT_EQ(Plan(facts, run.allows_downtime).front().text, step.text);
+    EXPECT_EQ(Plan(facts, run.allows).front().text, step.text);
     run.step = step;
     SCOPED_TRACE(step.text);
     CheckRules(run);
+    if (Installs(run)) NoteInstall(run);
     return step;
+  }
+
+  // Before a run waits or ends, whatever the cause, each member that can take the list has it.
+  void CheckRevocations(const ApplyRun& run, const Facts& facts) {
+    for (const Machine& m : facts.machines) {
+      const ModelMachine& real = At(std::stoi(m.name));
+      if (!m.IsReached() || !m.failure.empty() || !real.is_installed) continue;
+      EXPECT_EQ(real.files.revoked, run.directory.revoked) << m.name;
+    }
+  }
+
+  // What the exit code 0 promises.
+  void Finish(const ApplyRun& run) {
+    EXPECT_TRUE(run.failed.empty());
+    for (const auto& [number, is_standby] : run.directory.members) {
+      ModelMachine& m = At(number);
+      EXPECT_FALSE(run.unreached.contains(number));
+      EXPECT_EQ(m.service, Service::kReady);
+      EXPECT_FALSE(m.is_disabled);
+      EXPECT_EQ(m.Hashes(), run.directory.Hashes());
+      EXPECT_TRUE(std::ranges::includes(run.directory.issued, m.issued));
+      m.issued = run.directory.issued;
+    }
+  }
+
+  static bool Installs(const ApplyRun& run) {
+    const Action action = run.step->action;
+    return run.directory.members.contains(TargetOf(run)) &&
+           (action == Action::kCopyFiles || action == Action::kStart || action == Action::kRestart);
+  }
+
+  // No version is replaced without a flag or a warning, unless this copy has had it.
+  void NoteInstall(const ApplyRun& run) {
+    const ModelMachine& m = At(TargetOf(run));
+    ModelDirectory& directory = copies_[run.copy];
+    LastSeen& seen = directory.last_seen[TargetOf(run)];
+    const std::vector<std::string> warned = seen.Unknown(m.Hashes(), directory.Hashes());
+    for (const auto& [file, hash] : m.Hashes()) {
+      if (run.allows.overwriting || std::ranges::count(warned, file) > 0) {
+        directory.known.insert(std::stoi(hash));
+      }
+      EXPECT_TRUE(directory.known.contains(std::stoi(hash))) << "it undoes the " << file;
+    }
+    seen.NoteInstall(m.Hashes(), directory.Hashes());
+  }
+
+  // The operator stops all members, and makes one the only voter. Later runs may not reach it.
+  void FailOver() {
+    const auto members = copies_.back().members;
+    const int survivor = std::next(members.begin(), Below(static_cast<int>(members.size())))->first;
+    for (const auto& [number, is_standby] : members) {
+      At(number).role = number == survivor ? Role::kVoter : Role::kNone;
+      At(number).service = number == survivor ? static_cast<Service>(Below(4)) : Service::kStopped;
+      At(number).is_left_behind = number != survivor;
+    }
+    At(survivor).has_failed_over = true;
+    for (int i = 0; i < 10; ++i) {
+      ApplyRun run;
+      run.copy = copies_.size() - 1;
+      run.directory = copies_.back();
+      At(survivor).is_off = Below(2) == 0;  // its site may only be out of the workstation's reach
+      Lock(run);
+      const Step step = Decide(run);
+      if (step.action == Action::kStart && TargetOf(run) != survivor) {
+        ADD_FAILURE() << "the old members may serve as a second cluster";
+      } else if (step.IsChange()) {
+        Complete(run);
+      }
+    }
+    At(survivor).is_off = false;
+    for (const auto& [number, is_standby] : members) At(number).has_data = number == survivor;
+    Converge();
+    // The record of the failover stays, also through a power cut of all.
+    for (const auto& [number, is_standby] : members) {
+      At(number).is_left_behind = false;
+      At(number).service = Service::kStopped;
+    }
+    Converge();
   }
 
   // Whether the run is about to stop a voter that serves.
@@ -226,7 +341,7 @@ class Simulation {
       --left;
     }
     if (2 * left <= cluster_.Voters() - (removes ? 1 : 0)) {
-      EXPECT_TRUE(run.allows_downtime && run.step->loses_quorum) << "the quorum needs it";
+      EXPECT_TRUE(run.allows.downtime && run.step->loses_quorum) << "the quorum needs it";
     }
     for (const auto& [each, is_standby] : run.directory.members) {
       if (removes && !is_standby) {
@@ -250,8 +365,14 @@ class Simulation {
       return;
     }
     if (action == kTakeRevocations) {
-      run.directory.revoked.insert(m.files.revoked.begin(), m.files.revoked.end());
+      copies_[run.copy].revoked.insert(m.files.revoked.begin(), m.files.revoked.end());
+      copies_[run.copy].issued.insert(m.issued.begin(), m.issued.end());
     }
+    if (action == kRevoke) {
+      EXPECT_TRUE(std::ranges::includes(run.directory.revoked, m.files.revoked));
+      m.files.revoked = run.directory.revoked;
+    }
+    if (action == kEnable) m.is_disabled = false;
     if (action == kCopyFiles || action == kStart || action == kRestart) {
       EXPECT_TRUE(std::ranges::includes(run.directory.revoked, m.files.revoked));
       EXPECT_TRUE(run.directory.changes.starts_with(m.files.changes));
@@ -277,15 +398,16 @@ class Simulation {
   // Without accidents, the command succeeds, and then has nothing to do.
   void Converge() {
     ApplyRun run;
+    run.copy = copies_.size() - 1;
     run.directory = copies_.back();
-    run.allows_downtime = true;
+    run.allows.downtime = true;
     Lock(run);
     Step step;
     for (int i = 0; i < 200 && !testing::Test::HasFailure(); ++i) {
       step = Decide(run);
       if (step.action == Action::kDone) break;
       if (step.IsChange()) Complete(run);
-      if (step.action == Action::kRefuse) FollowAdvice(step);
+      if (step.action == Action::kRefuse) FollowAdvice(step, run);
       if (step.action == Action::kWait && step.peer_url.empty()) StartRemovedMembers();
       for (int each = 0; each < kMachines; ++each) cluster_.Advance(each);
     }
@@ -304,7 +426,11 @@ class Simulation {
   }
 
   // A stopped member with data that the cluster does not list is left to the operator.
-  void FollowAdvice(const Step& step) {
+  void FollowAdvice(const Step& step, ApplyRun& run) {
+    if (step.text.ends_with("add --overwrite")) {
+      run.allows.overwriting = true;
+      return;
+    }
     ASSERT_TRUE(step.text.ends_with("Replace it as docs/membership.md shows")) << step.text;
     At(std::stoi(step.peer_url)).has_data = false;
   }
@@ -332,8 +458,54 @@ TEST(ClusterPlanTest, NoStepBreaksARuleAndTheLastRunSucceeds) {
     SCOPED_TRACE(testing::Message() << "seed " << seed);
     Simulation(seed, &counts).Live();
   }
-  EXPECT_EQ(counts.size(), 8U);
+  EXPECT_EQ(counts.size(), 10U);
   for (const auto& [action, count] : counts) EXPECT_GT(count, 500) << static_cast<int>(action);
+}
+
+Facts StoppedMemberAndLostMachine() {
+  Facts facts;
+  facts.machines.resize(2);
+  Machine& stopped = facts.machines[0];
+  stopped.name = stopped.peer_url = "m1";
+  stopped.address = "10.0.0.1";
+  stopped.versions = "from 1.3.0 to 1.4.0";
+  stopped.is_installed = stopped.has_data = true;
+  facts.machines[1].name = facts.machines[1].peer_url = "m4";
+  facts.machines[1].fault = "no route";
+  return facts;
+}
+
+TEST(ClusterPlanTest, OnlyAFlagStartsMembersWhileAMachineIsOutOfReach) {
+  Facts facts = StoppedMemberAndLostMachine();
+  for (const bool is_removed : {false, true}) {
+    facts.machines[1].is_removed = is_removed;
+    EXPECT_TRUE(NextStep(facts, {}).text.ends_with("add --ignore-unreachable"));
+    EXPECT_EQ(NextStep(facts, {.unreachable = true}).text,
+              "Start m1 (10.0.0.1, from 1.3.0 to 1.4.0)");
+  }
+}
+
+TEST(ClusterPlanTest, AnObstacleAllowsOnlyRevocations) {
+  Facts facts = StoppedMemberAndLostMachine();
+  facts.obstacle = "another run holds m4";
+  facts.machines[0].lacks_revocations = true;
+  facts.machines[0].stale_files = "server.crt";
+  const std::vector<Step> steps = Plan(facts, {.unreachable = true});
+  ASSERT_EQ(steps.size(), 2U);
+  EXPECT_EQ(steps[0].action, Action::kRevoke);
+  EXPECT_EQ(steps[1].action, Action::kRefuse);
+  EXPECT_EQ(steps[1].text, facts.obstacle);
+}
+
+TEST(ClusterPlanTest, AnEditThatIsTakenBackIsNoOlderCopy) {
+  const FileHashes first = {{"a", "1"}};
+  const FileHashes second = {{"a", "2"}};
+  LastSeen seen;
+  seen.NoteMatches(first, first);
+  const LastSeen older(seen.Text());
+  seen.NoteInstall(first, second);
+  EXPECT_TRUE(seen.InstalledByOthers(second, first).empty());
+  EXPECT_EQ(older.InstalledByOthers(second, first), std::vector<std::string>{"a"});
 }
 
 }  // namespace

@@ -43,17 +43,30 @@ TEST(EnvironmentFile, AnOpenQuoteIsRefusedWithoutShowingTheValue) {
             "close the quote in the value of A");
 }
 
-TEST(EnvironmentFile, ACommentThatEndsInABackslashIsRefused) {
-  EXPECT_THAT(std::string(ParseEnvironmentFile("A=1\n# B=2,\\\r\nC=3").status().message()),
+TEST(EnvironmentFile, ACommentWhoseBackslashHidesASettingIsRefused) {
+  const char* const text = "A=1\n# B=2,\\\nETCD_C=3";
+  EXPECT_THAT(std::string(ParseEnvironmentFile(text).status().message()),
               ::testing::HasSubstr("line 2"));
-  EXPECT_TRUE(ParseEnvironmentFile("# B=2\\\\\nC=3").ok());
+  EXPECT_EQ(InstalledVariables(text)["ETCD_C"], "3");
+}
+
+TEST(EnvironmentFile, ABackslashThatEverySystemdReadsAlikeIsAccepted) {
+  for (const char* text :
+       {"# B=2\\\\\nETCD_C=3", "# B=2,\\\r\nETCD_C=3", "#B=1,\\\n# 2,\\\n# 3\nETCD_C=3",
+        "# B\\\n\nETCD_C=3", "# B\\ \nETCD_C=3", "ETCD_C=3\n# B\\", "ETCD_C=3\n; B\\\n",
+        "#ETCD_B=a=1,\\\n  b=2\nETCD_C=3", "# B\\\nETCD_C=2\nETCD_C=3"}) {
+    EXPECT_EQ(ParseEnvironmentFile(text).value_or(Variables())["ETCD_C"], "3") << text;
+  }
 }
 
 TEST(ClientFile, ValuesAreThoseOfAShell) {
   for (const char* text :
        {"export ETCDCTL_A=a,b", "ETCDCTL_A='a',\"b\" # c\r\nexport ETCDCTL_A",
         "\uFEFFETCDCTL_A=a,b", "#!/bin/sh\nset -a\nexport PATH=$PATH:~\nexport B=1 ETCDCTL_A=a,b",
-        "export\tETCDCTL_A=a,b"}) {
+        "export\tETCDCTL_A=a,b", "ETCDCTL_A=a,\\\nb", "export ETCDCTL_A=\"a,\\\nb\"",
+        "# a\\\nexport ETCDCTL_A=a,b", ". /etc/profile\nETCDCTL_A=a,b\necho \"at $ETCDCTL_A\"",
+        "ETCDCTL_B=1\nunset ETCDCTL_B\nETCDCTL_A=a,b\nalias e='ETCDCTL_API=3 etcdctl'",
+        "if [ -t 0 ]; then\n  PS1=x\nfi\nf() { echo; }\nETCDCTL_A=a,b"}) {
     EXPECT_EQ(ParseClientFile(text, "").value_or(Variables()), (Variables{{"ETCDCTL_A", "a,b"}}))
         << text;
   }
@@ -61,13 +74,52 @@ TEST(ClientFile, ValuesAreThoseOfAShell) {
             (Variables{{"ETCDCTL_A", "/c d/a#$b"}}));
 }
 
+TEST(ClientFile, AFileForSystemdKeepsItsValues) {
+  for (const char* password : {"a&b", "a~b", "~a", "a;b", "a b", "it's", "a$b", "(a)", "a|<b>"}) {
+    const std::string user = std::string("root:") + password;
+    EXPECT_EQ(ParseClientFile("; a comment\nETCDCTL_USER=" + user, "").value_or(Variables()),
+              (Variables{{"ETCDCTL_USER", user}}));
+  }
+  for (const char* text : {"ETCDCTL_A = a, b", "ETCDCTL_A=a,\\\n b\r\n"}) {
+    EXPECT_EQ(ParseClientFile(text, "").value_or(Variables()), (Variables{{"ETCDCTL_A", "a, b"}}));
+  }
+}
+
 TEST(ClientFile, WhatOnlyAShellKnowsIsRefusedWithItsLine) {
-  for (const char* line :
-       {"ETCDCTL_A=$B", "ETCDCTL_A=\"$(b)\"", "ETCDCTL_A=a, b", "ETCDCTL_A=a,\\", "ETCDCTL_A='a",
-        "ETCDCTL_A=~/a", "unset ETCDCTL_A", ". other.env", "if true; then", "B=1; . other.env"}) {
-    EXPECT_THAT(std::string(ParseClientFile(std::string("\n") + line, "").status().message()),
+  for (const char* text :
+       {"\nETCDCTL_A=$B", "\nETCDCTL_A=\"$(b)\"", "set -a\nETCDCTL_A=a, b", "\nETCDCTL_A='a",
+        "\nETCDCTL_A=~/a", "ETCDCTL_A=a\n. other.env", "if true; then\nETCDCTL_A=a\nfi",
+        "ETCDCTL_A=a\nB=1; . other.env", "\nETCDCTL_USER=root:$PASSWORD", "\n: ${ETCDCTL_A:=a}",
+        "\nETCDCTL_PASSWORD=$(cat a)", "\n[ -e a ] && ETCDCTL_A=a", "\n#\\\nETCDCTL_A=a",
+        "\nETCDCTL_A=a; export ETCDCTL_A"}) {
+    EXPECT_THAT(std::string(ParseClientFile(text, "").status().message()),
                 ::testing::HasSubstr("line 2"))
-        << line;
+        << text;
+  }
+}
+
+TEST(ClientFile, AChangeThatAShellMaySkipIsRefused) {
+  for (const char* text :
+       {"function f {\nexport ETCDCTL_A=b\n}", "f()\n{\nETCDCTL_A=b\n}", "(\nETCDCTL_A=b\n)",
+        "[ -e a ] &&\nETCDCTL_A=b", "[ -e a ] || # c\n\nETCDCTL_A=b", "a && \\\nETCDCTL_A=b",
+        ": <<'OLD'\nETCDCTL_A=b\nOLD", "cat <<E\nit's\nETCDCTL_A=b\nE", "return\nETCDCTL_A=b",
+        "a || exit; unset ETCDCTL_A", "if a; then b; ETCDCTL_A=b; fi", "(a; ETCDCTL_A=b; c)",
+        "for a in b\ndo\nETCDCTL_A=b\ndone", "echo ${ETCDCTL_B:=b}", "source <(cat other)",
+        "if ETCDCTL_A=b; then echo; fi"}) {
+    EXPECT_FALSE(ParseClientFile(std::string("export ETCDCTL_A=a\n") + text, "").ok()) << text;
+  }
+}
+
+TEST(ClientFile, HarmlessLinesAreAccepted) {
+  for (const char* text :
+       {"export ETCDCTL_A=b # c \\\nexport ETCDCTL_A=a", "ETCDCTL_A=b # c \\\nETCDCTL_A=a",
+        "ETCDCTL_A=a\nexport B \\\n ETCDCTL_A", "ETCDCTL_A=a; B=1\nexport ETCDCTL_A;",
+        "export ETCDCTL_A=a\necho \"ETCDCTL_A is set; return\"", "for the tests\nETCDCTL_A=a",
+        "export ETCDCTL_A=a\nsource <(etcdctl completion bash)", "B=(\nETCDCTL_A=a",
+        "ETCDCTL_A=a\n[ -t 0 ] || return\nexport ETCDCTL_A", "; it's\nexport ETCDCTL_A=a\r\n",
+        "B=$(c -- \"$(d \"${E:-$0}\")\"; f)\nfunction g {\n h\n}\nexport ETCDCTL_A=a"}) {
+    EXPECT_EQ(ParseClientFile(text, "").value_or(Variables()), (Variables{{"ETCDCTL_A", "a"}}))
+        << text;
   }
 }
 

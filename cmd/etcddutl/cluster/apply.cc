@@ -1,6 +1,7 @@
 // `cluster apply`: reads, takes the planner's next step, and reads again.
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -10,15 +11,18 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/fleet.h"
+#include "cmd/etcddutl/cluster/package.h"
 #include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/directory.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/record.h"
+#include "cmd/etcddutl/init/settings.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/clock.h"
 #include "server/base/status_macros.h"
@@ -37,28 +41,28 @@ class Applier {
       : options_(options),
         package_(std::move(package)),
         hash_(hash),
-        allows_downtime_(allows_downtime),
+        package_version_(package_.empty() ? "" : VersionOfPackage(package_)),
+        allows_{allows_downtime, options.ignores_unreachable, options.overwrites},
         fleet_(options, /*locks=*/!options.is_dry_run, hash) {}
 
   absl::Status Run() {
     while (true) {
-      ETCDD_ASSIGN_OR_RETURN(const Reading reading, fleet_.Read());
-      for (const Machine& m : reading.facts.machines) {
-        if (m.is_removed && !m.IsReached()) unreached_removed_.insert(m.name);
-      }
-      const Step step = NextStep(reading.facts, allows_downtime_);
+      ETCDD_ASSIGN_OR_RETURN(const Reading reading, Read());
+      const Step step = NextStep(reading.facts, allows_);
+      if (step.action == Action::kDone && AwaitsBackup(reading)) continue;
       if (step.action == Action::kDone) return Finish(reading);
-      if (step.action == Action::kRefuse) return absl::FailedPreconditionError(step.text);
-      if (options_.is_dry_run) return Approve(reading.facts);
+      if (step.action == Action::kRefuse)
+        return Fail(reading, absl::FailedPreconditionError(step.text));
+      if (options_.is_dry_run) return Approve(reading);
       // An admission only helps a member whose start was approved.
       const bool follows_start =
           step.action == Action::kAdmit &&
           approved_.contains(KeyOf({Action::kStart, step.peer_url, step.text}));
       if (step.IsChange() && !follows_start && !approved_.contains(KeyOf(step))) {
-        ETCDD_RETURN_IF_ERROR(Approve(reading.facts));
+        ETCDD_RETURN_IF_ERROR(Approve(reading));
         if (!options_.yes) continue;  // the answer has taken time
       }
-      ETCDD_RETURN_IF_ERROR(Take(step, reading));
+      if (const absl::Status done = Take(step, reading); !done.ok()) return Fail(reading, done);
     }
   }
 
@@ -67,8 +71,40 @@ class Applier {
 
   static Key KeyOf(const Step& step) { return {step.action, step.peer_url, step.loses_quorum}; }
 
-  absl::Status Approve(const Facts& facts) {
-    const std::vector<Step> plan = Plan(facts, allows_downtime_);
+  // Adds what only this run knows.
+  absl::StatusOr<Reading> Read() {
+    ETCDD_ASSIGN_OR_RETURN(Reading reading, fleet_.ReadForRevocations());
+    for (size_t i = 0; i < reading.hosts.size(); ++i) {
+      Machine& m = reading.facts.machines[i];
+      if (m.is_removed && !m.IsReached()) unreached_removed_.insert(m.name);
+      m.failure = failures_[m.peer_url];
+      const Probe& probe = reading.hosts[i].probe;
+      const std::string from = probe.Version();
+      const std::string to =
+          probe.NeedsPackage(hash_) ? package_version_ : ForTerminal(probe.Value("version"));
+      if (from.empty()) {
+        m.versions = to.empty() ? "" : "with " + to;
+      } else if (from != to || probe.NeedsPackage(hash_)) {
+        m.versions = absl::StrCat("from ", from, " to ", to);
+      }
+    }
+    return reading;
+  }
+
+  void SayOnce(const std::string& text) {
+    if (said_.insert(text).second) Say(text);
+  }
+
+  absl::Status Approve(const Reading& reading) {
+    for (const Host& host : reading.hosts) {
+      const std::vector<std::string> files =
+          host.desired.last_seen.Unknown(host.probe.Hashes(), Probe::HashesOf(host.desired));
+      if (files.empty()) continue;
+      SayOnce(absl::StrCat("Warning: this directory has no record of installing the present ",
+                           absl::StrJoin(files, ", "), " of ", host.desired.name,
+                           ". If it is an older copy, it undoes a later change"));
+    }
+    const std::vector<Step> plan = Plan(reading.facts, allows_);
     std::vector<std::string> texts;
     for (const Step& step : plan) {
       approved_.insert(KeyOf(step));
@@ -84,7 +120,7 @@ class Applier {
   }
 
   absl::Status Take(const Step& step, const Reading& reading) {
-    if (said_.insert(step.text).second) Say(step.text);
+    SayOnce(step.text);
     if (step.action == Action::kWait) return Wait(step, reading, "it does not serve");
     const Host& host = reading.HostAt(step.peer_url);
     if (step.action == Action::kAdmit || step.action == Action::kRemove) {
@@ -95,10 +131,10 @@ class Applier {
       if (!changed.ok())
         return Wait(step, reading,
                     absl::StrCat("the cluster still says \"", changed.message(), "\""));
-    } else if (!taken_.insert(KeyOf(step)).second) {
-      return fleet_.Failure(host, "this step has had no lasting effect: " + step.text);
-    } else if (const absl::Status done = Change(step, host, reading.facts); !done.ok()) {
-      return fleet_.Failure(host, LastLines(std::string(done.message())));
+    } else if (const absl::Status done = Change(step, host, reading); !done.ok()) {
+      if (!step.ChangesOnlyFiles()) return ErrorOf(host, done);
+      failures_[step.peer_url] = std::string(ErrorOf(host, done).message());
+      return absl::OkStatus();
     }
     has_changed_ = true;
     has_started_ |= step.action == Action::kStart || step.action == Action::kRestart;
@@ -129,29 +165,68 @@ class Applier {
                        init::kAdminFolder));
     }
     std::string text = absl::StrCat("the cluster has no quorum", waited, ". ", kWithoutQuorum);
+    const bool has_stopped = std::ranges::any_of(machines, [](const Machine& m) {
+      return !m.is_removed && m.is_installed && m.service < Service::kStarting;
+    });
     for (size_t i = 0; i < machines.size(); ++i) {
-      const std::string state = machines[i].IsReached() ? "it does not serve" : machines[i].fault;
+      std::string state = machines[i].IsReached() ? "it does not serve" : machines[i].fault;
+      if (machines[i].is_left_behind) state = "a failover has removed it, so do not start it";
+      if (has_stopped && !machines[i].IsReached())
+        absl::StrAppend(&state, ". ", kMayHaveFailedOver);
       absl::StrAppend(&text, "\n", fleet_.Failure(reading.hosts[i], state).message());
     }
     return absl::UnavailableError(text);
   }
 
-  absl::Status Change(const Step& step, const Host& host, const Facts& facts) {
+  // The log may have errors of earlier starts. install.sh quotes those that its own start causes.
+  static absl::Status ErrorOf(const Host& host, const absl::Status& failure) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(host.desired.name, " (", host.desired.host,
+                     "): ", LastLines(std::string(failure.message()))));
+  }
+
+  absl::Status Change(const Step& step, const Host& host, const Reading& reading) {
+    using enum Action;
+    if (!taken_.insert(KeyOf(step)).second) {
+      return absl::FailedPreconditionError("this step has had no lasting effect: " + step.text);
+    }
     const std::string& name = host.desired.name;
-    if (step.action == Action::kTakeRevocations) return TakeRevocations(host);
-    if (step.action == Action::kDeleteCopy) return Call(host, {"delete_copies", name});
-    if (step.action == Action::kRetire) return Call(host, {"retire", name});
-    if (host.desired.IsRemoved()) return Call(host, {"record_changes", facts.changes});
-    for (const auto& [file, content] : host.desired.folder) {
+    const std::string& token = reading.desired.token;
+    if (step.action == kTakeRevocations) return TakeRevocations(host);
+    if (step.action == kRevoke) {
+      // A disk that hangs must not delay the other machines for long.
+      return host.shell->Call({"revoke", host.desired.revocation_list}, fleet_.short_timeout())
+          .status();
+    }
+    if (step.action == kEnable) return Call(host, {"enable_member"});
+    if (step.action == kDeleteCopy) return Call(host, {"delete_copies", name, token});
+    if (step.action == kRetire) return Call(host, {"retire", name, token});
+    if (host.desired.IsRemoved()) return Call(host, {"record_changes", reading.facts.changes});
+    if (host.probe.HasOtherCredentials(host.desired)) with_new_credentials_.insert(name);
+    return Install(step, host);
+  }
+
+  absl::Status Install(const Step& step, const Host& host) const {
+    fleet_.Remember(host, &LastSeen::NoteInstall);
+    init::Files folder = host.desired.folder;
+    std::string& settings = folder[init::kMemberSettings];
+    // The member goes on with its settings, so the new files must fit those.
+    if (step.ChangesOnlyFiles()) {
+      settings = init::PlainSettingsText(host.probe.FileText(init::kStartedCopy));
+    }
+    for (const auto& [file, content] : folder) {
       ETCDD_RETURN_IF_ERROR(host.shell->PutIntoFolder(file, content));
     }
-    if (step.action == Action::kCopyFiles) return Call(host, {"update_files"});
+    const std::string values = host.probe.ValuesForScript(settings);
+    if (step.ChangesOnlyFiles()) {
+      return Call(host, {"install_member", "", "", values, "ETCDD_NO_RESTART=yes"});
+    }
     std::string upload;
-    if (!package_.empty() && host.probe.Value("package") != hash_) {
+    if (host.probe.NeedsPackage(hash_)) {
       upload = package_.ends_with(".deb") ? "etcdd.deb" : "etcdd.tar.gz";
       ETCDD_RETURN_IF_ERROR(host.shell->Upload(upload, package_));
     }
-    return Call(host, {"install_member", upload, hash_, "ETCDD_START=yes",
+    return Call(host, {"install_member", upload, hash_, values, "ETCDD_START=yes",
                        absl::StrCat("ETCDD_WAIT_SECONDS=", absl::ToInt64Seconds(options_.timeout)),
                        absl::StrCat("ETCDD_ALLOW_DOWNTIME=", step.loses_quorum ? "yes" : "no")});
   }
@@ -172,11 +247,82 @@ class Applier {
     ETCDD_ASSIGN_OR_RETURN(const auto directory, fleet_.OpenDirectory());
     ETCDD_ASSIGN_OR_RETURN(init::Record record, init::Record::Load(directory));
     ETCDD_ASSIGN_OR_RETURN(const auto ca, directory.NewestCa());
+    record.AddClients(host.probe.FileText(kIssuedClients));
     record.RevokeSerials(init::SerialsInList(host.probe.FileText(init::kRevocationList)));
     return record.Save(directory, ca);
   }
 
+  // Tells the machines of new client certificates, so that every copy of the directory learns them.
+  absl::Status RecordClients(const Reading& reading) const {
+    const std::string clients = reading.desired.record.ClientsText();
+    absl::Status all;
+    for (size_t i = 0; i < reading.hosts.size() && !options_.is_dry_run; ++i) {
+      const Machine& m = reading.facts.machines[i];
+      const Host& host = reading.hosts[i];
+      if (!m.is_installed || m.has_more_certificates) continue;
+      if (host.probe.FileText(kIssuedClients) == clients) continue;
+      const absl::Status done = Call(host, {"record_clients", clients});
+      if (!done.ok()) all.Update(ErrorOf(host, done));
+    }
+    return all;
+  }
+
+  // A machine that is down must not keep the others from learning of a renewal.
+  absl::Status Fail(const Reading& reading, const absl::Status& cause) const {
+    RecordClients(reading).IgnoreError();
+    return cause;
+  }
+
+  static bool LacksBaseBackup(const Reading& reading) {
+    const auto archives = [](const Host& host) { return host.probe.Has("base-backup"); };
+    return std::ranges::any_of(reading.hosts, archives) &&
+           std::ranges::none_of(reading.hosts, [&](const Host& host) {
+             return archives(host) && host.probe.Value("base-backup") != "0";
+           });
+  }
+
+  static const Host* FindBackupFault(const Reading& reading) {
+    const auto found = std::ranges::find_if(reading.hosts, [](const Host& host) {
+      return !host.desired.IsRemoved() && !host.probe.BackupFault().empty();
+    });
+    return found == reading.hosts.end() ? nullptr : &*found;
+  }
+
+  // After a change, a member needs a moment to try its archive. Returns true after a pause.
+  bool AwaitsBackup(const Reading& reading) {
+    const bool is_open =
+        FindBackupFault(reading) != nullptr || (has_started_ && LacksBaseBackup(reading));
+    if (!has_changed_ || !is_open) return false;
+    if (!backup_due_.has_value()) backup_due_ = clock_->Monotonic() + fleet_.short_timeout();
+    if (clock_->Monotonic() >= *backup_due_) return false;
+    SayOnce("Wait until the backup works");
+    Fleet::Pause();
+    return true;
+  }
+
+  // An idle member would try new credentials only with its next upload.
+  absl::Status CheckBackup(const Host& host) const {
+    const std::string& name = host.desired.name;
+    if (with_new_credentials_.contains(name) &&
+        host.probe.Setting("ETCD_BACKUP_URL").starts_with("s3:")) {
+      const auto listed = host.shell->Look({"check_archive"}, options_.timeout);
+      if (!listed.ok()) {
+        return absl::FailedPreconditionError(absl::StrCat(
+            name, " (", host.desired.host, ") cannot read its archive with the new credentials: ",
+            LastLines(std::string(listed.status().message())), ". All other steps are done"));
+      }
+      if (listed->empty())
+        Say("Warning: " + name + ": backup not checked, since it lacks etcddutl");
+    }
+    if (host.probe.HidesBackup()) {
+      Say(absl::StrCat("Warning: ", name, ": backup not checked, since its machine gets no ",
+                       "metrics over http. Check it with `etcddutl doctor`"));
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status Finish(const Reading& reading) const {
+    ETCDD_RETURN_IF_ERROR(RecordClients(reading));
     for (const std::string& name : unreached_removed_) {
       Say(absl::StrCat("Warning: the machine of the removed ", name, " did not answer, and may ",
                        "still have the secrets. Wipe it, or rotate the peer secret ",
@@ -192,9 +338,10 @@ class Applier {
       if (done.ok() && host.probe.FileText(kAppliedLog) != reading.facts.changes) {
         done = Call(host, {"record_applied", reading.facts.changes});
       }
-      if (!done.ok()) return fleet_.Failure(host, LastLines(std::string(done.message())));
+      if (!done.ok()) return ErrorOf(host, done);
     }
     for (const CertificateState& each : reading.desired.certificates) {
+      if (each.has_other_key) Say("Warning: " + OtherKeyText(each.name));
       if (!each.ExpiresSoon(clock_->Wall())) continue;
       Say(absl::StrCat("Warning: the certificate of ", each.name, " expires within 30 days, or ",
                        "has expired. See `etcddutl cluster status`"));
@@ -202,6 +349,17 @@ class Applier {
     if (!options_.is_dry_run) {  // for those who also run a folder's script
       ETCDD_ASSIGN_OR_RETURN(const auto directory, fleet_.OpenDirectory());
       ETCDD_RETURN_IF_ERROR(directory.UpdateScripts());
+    }
+    if (const Host* const host = FindBackupFault(reading)) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          host->desired.name, " (", host->desired.host, ") ", host->probe.BackupFault(),
+          ". All other steps are done. See `etcddutl doctor`"));
+    }
+    for (const Host& host : reading.hosts) {
+      if (!host.desired.IsRemoved()) ETCDD_RETURN_IF_ERROR(CheckBackup(host));
+    }
+    if (has_started_ && LacksBaseBackup(reading)) {
+      Say("Warning: the archive has no base backup yet. Check it later with `etcddutl doctor`");
     }
     Say(has_changed_ ? "The machines match the directory"
                      : "The machines match the directory. Nothing was changed");
@@ -211,14 +369,18 @@ class Applier {
   const Options options_;
   const std::string package_;
   const std::string hash_;
-  const bool allows_downtime_;
+  const std::string package_version_;
+  const Allowances allows_;
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   Fleet fleet_;
   std::set<Key> approved_;
-  std::set<Key> taken_;  // each step runs once, so a run always ends
+  std::set<Key> taken_;                          // each step runs once, so a run always ends
+  std::map<std::string, std::string> failures_;  // by peer URL
   std::set<std::string> said_;
+  std::set<std::string> with_new_credentials_;
   std::set<std::string> unreached_removed_;
   std::optional<absl::Duration> progress_at_;
+  std::optional<absl::Duration> backup_due_;
   bool has_changed_ = false;
   bool has_started_ = false;
 };
@@ -226,13 +388,7 @@ class Applier {
 }  // namespace
 
 absl::Status Apply(const Options& options, const std::string& package, bool allows_downtime) {
-  std::string hash;
-  if (!package.empty()) {
-    if (!package.ends_with(".deb") && !package.ends_with(".tar.gz")) {
-      return absl::InvalidArgumentError("--package takes a file NAME.deb or NAME.tar.gz");
-    }
-    ETCDD_ASSIGN_OR_RETURN(hash, HashOfFile(package));
-  }
+  ETCDD_ASSIGN_OR_RETURN(const std::string hash, HashOfPackage(package));
   return Applier(options, package, hash, allows_downtime).Run();
 }
 

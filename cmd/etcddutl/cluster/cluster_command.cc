@@ -119,6 +119,12 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
       ->check(CLI::ExistingFile.description(""));
   apply.add_flag("--allow-downtime", flags->allows_downtime,
                  "Also restart a voter that the quorum needs, as in a cluster of one or two");
+  apply.add_flag("--ignore-unreachable", flags->options.ignores_unreachable,
+                 "Without a quorum, start members although a machine does not answer. Check first "
+                 "that it has not failed over");
+  apply.add_flag("--overwrite", flags->options.overwrites,
+                 "Replace settings, certificates and secrets that another copy of the directory "
+                 "has installed");
 
   add("status", "Show the members, their differences from the directory, and the certificates",
       [&form](const Options& options) -> absl::Status {
@@ -127,9 +133,16 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
       });
 
   CLI::App& restore =
-      add("restore", "Stop all members, restore one state on all, and start them",
-          [flags](const Options& options) { return cluster::Restore(options, flags->target); });
+      add("restore", "Build one state on all machines, then stop the members and switch to it",
+          [flags](const Options& options) {
+            return cluster::Restore(options, flags->target, flags->package);
+          });
   cluster::AddTargetFlags(restore, flags->target);
+  restore
+      .add_option("--package", flags->package, "Install this package on machines without a member")
+      ->check(CLI::ExistingFile.description(""));
+  restore.add_flag("--abort", flags->target.aborts,
+                   "Give up an unfinished restore, and start the members on their old data");
 
   for (CLI::App* command : {&apply, &restore}) {
     command->add_flag("--dry-run", flags->options.is_dry_run, "Print the plan, and change nothing");

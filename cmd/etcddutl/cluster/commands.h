@@ -21,6 +21,8 @@ struct Options {
   absl::Duration timeout;
   bool is_dry_run = false;
   bool yes = false;
+  bool ignores_unreachable = false;
+  bool overwrites = false;
 };
 
 // `package` may be empty.
@@ -35,8 +37,11 @@ struct RestoreTarget {
   std::vector<std::string> state_flags;  // they choose the state
   std::string revision_flag;             // empty: the revision is bumped
   bool skips_hash_check = false;
+  bool aborts = false;  // an unfinished restore; the other fields do not count then
 };
 
-absl::Status Restore(const Options& options, const RestoreTarget& target);
+// `package` is for machines without a member, and may be empty.
+absl::Status Restore(const Options& options, const RestoreTarget& target,
+                     const std::string& package);
 
 }  // namespace etcdd::utl::cluster

@@ -32,16 +32,19 @@ absl::StatusOr<DesiredMember> ReadFolder(const init::ClusterDirectory& directory
     const std::string path = base::JoinPath(member.name, file);
     if (!directory.Has(path)) continue;
     ETCDD_ASSIGN_OR_RETURN(member.folder[file], directory.Read(path));
-    if (path.ends_with(init::kRevocationList))
-      member.revoked = init::SerialsInList(member.folder[file]);
+    if (path.ends_with(init::kRevocationList)) member.revocation_list = member.folder[file];
   }
+  member.revoked = init::SerialsInList(member.revocation_list);
+  member.last_seen =
+      LastSeen(directory.Read(base::JoinPath(member.name, init::kLastSeen)).value_or(""));
   // The folder's own script may be that of an older release.
   member.folder[init::kInstallScript] = init::InstallScript();
   return member;
 }
 
 absl::Status ReadExpiries(const init::ClusterDirectory& directory, DesiredState& state) {
-  ETCDD_ASSIGN_OR_RETURN(const init::Record record, init::Record::Load(directory));
+  ETCDD_ASSIGN_OR_RETURN(state.record, init::Record::Load(directory));
+  const init::Record& record = state.record;
   const auto read_ca = [&](const char* folder) {
     return init::ReadCertificate(directory.PathOf(base::JoinPath(folder, init::kCaCertificate)));
   };
@@ -57,7 +60,8 @@ absl::Status ReadExpiries(const init::ClusterDirectory& directory, DesiredState&
       continue;
     }
     const bool is_revoked = record.IsKeyRevoked(*certificate);
-    state.certificates.push_back({holder.name, certificate->End(), is_revoked});
+    state.certificates.push_back({holder.name, certificate->End(), is_revoked,
+                                  is_revoked && record.HasUnrevokedKey(holder.name)});
     if (next.ok() && !is_revoked && !certificate->IsSignedBy(*next)) state.rotation = "trust";
   }
   return absl::OkStatus();
@@ -65,8 +69,15 @@ absl::Status ReadExpiries(const init::ClusterDirectory& directory, DesiredState&
 
 }  // namespace
 
-absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& directory) {
-  ETCDD_RETURN_IF_ERROR(directory.CheckNoFolderIsMissing());
+std::string OtherKeyText(const std::string& name) {
+  return absl::StrCat("another copy of the directory has given ", name,
+                      " a key that is not revoked. Use that copy, or run `etcddutl init revoke ",
+                      name, "` again");
+}
+
+absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& directory,
+                                              absl::Status& fault) {
+  fault.Update(directory.CheckNoFolderIsMissing());
   DesiredState state;
   ETCDD_ASSIGN_OR_RETURN(state.changes, init::ReadMembershipLog(directory));
   state.initial_cluster = init::InitialClusterOf(directory.members());
@@ -74,12 +85,16 @@ absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& dire
   state.token = model.initial_cluster_token;
   auto changes = init::LastChangeByUrl(state.changes);
   for (const init::MemberSettings& settings : directory.members()) {
-    ETCDD_ASSIGN_OR_RETURN(DesiredMember member, ReadFolder(directory, settings));
+    absl::StatusOr<DesiredMember> read = ReadFolder(directory, settings);
+    fault.Update(read.status());
+    if (!read.ok()) continue;
+    DesiredMember& member = *read;
     if (!state.changes.empty()) member.folder[init::kMembershipLog] = state.changes;
     const auto change = changes.extract(member.peer_url);
     member.was_added = !change.empty() && change.mapped().is_addition;
     state.members.push_back(std::move(member));
   }
+  if (state.members.empty()) return fault;
   for (const auto& [peer_url, change] : changes) {
     const auto url = server::ParseUrl(peer_url);
     const auto host = init::ParseHost(url.ok() ? url->host : "");
@@ -88,6 +103,8 @@ absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& dire
     member.name = change.name;
     member.host = host->text;
     member.peer_url = peer_url;
+    member.revocation_list = state.members.front().revocation_list;
+    member.revoked = state.members.front().revoked;
     member.client_url =
         absl::StrCat("https://", host->InUrl(), ":", model.advertise_client_urls[0].port);
   }

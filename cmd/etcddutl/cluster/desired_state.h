@@ -9,7 +9,9 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "cmd/etcddutl/cluster/last_seen.h"
 #include "cmd/etcddutl/init/directory.h"
+#include "cmd/etcddutl/init/record.h"
 #include "server/net/tls/tls_files.h"
 
 namespace etcdd::utl::cluster {
@@ -21,8 +23,10 @@ struct DesiredMember {
   std::string client_url;
   bool is_standby = false;
   bool was_added = false;
-  init::Files folder;  // empty for a removed member
+  init::Files folder;           // empty for a removed member
+  std::string revocation_list;  // a removed member gets it too, while it may serve
   net::RevokedSerials revoked;
+  LastSeen last_seen;
 
   bool IsRemoved() const { return folder.empty(); }
 };
@@ -31,6 +35,7 @@ struct CertificateState {
   std::string name;  // of its folder
   absl::Time end;
   bool is_revoked = false;
+  bool has_other_key = false;  // it is revoked, but another copy has given that client a new key
 
   bool ExpiresSoon(absl::Time now) const { return !is_revoked && end < now + absl::Hours(30 * 24); }
 };
@@ -43,8 +48,14 @@ struct DesiredState {
   std::string initial_cluster;
   std::string rotation;  // the last step of a rotation that has not finished, or empty
   std::vector<CertificateState> certificates;
+  init::Record record;
 };
 
-absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& directory);
+// Says what CertificateState::has_other_key means, and what to do.
+std::string OtherKeyText(const std::string& name);
+
+// Leaves out the members whose folders are missing or incomplete, and updates `fault` with that.
+absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& directory,
+                                              absl::Status& fault);
 
 }  // namespace etcdd::utl::cluster

@@ -64,6 +64,26 @@ std::string UnappliedChanges(const Reading& reading) {
   return reading.desired.changes.substr(known);
 }
 
+absl::StatusOr<init::ClusterDirectory> OpenWhenFree(const std::string& path, absl::Status& fault) {
+  constexpr int kTriesMax = 20;
+  for (int tries = 1;; ++tries) {
+    auto directory = init::ClusterDirectory::OpenPartly(path, fault);
+    if (!absl::IsUnavailable(directory.status()) || tries == kTriesMax) return directory;
+    Fleet::Pause();
+  }
+}
+
+void DescribeFailovers(Reading& reading) {
+  std::vector<Machine>& machines = reading.facts.machines;
+  for (size_t i = 0; i < machines.size(); ++i) {
+    for (size_t other = 0; other < machines.size(); ++other) {
+      if (other == i || !machines[i].IsReached() || !machines[other].has_failed_over) continue;
+      machines[i].is_left_behind |=
+          reading.hosts[i].probe.IsLeftBehindBy(reading.hosts[other].probe, machines[i].peer_url);
+    }
+  }
+}
+
 }  // namespace
 
 struct Fleet::Answer {
@@ -85,8 +105,7 @@ const Host& Reading::HostAt(const std::string& peer_url) const {
 Fleet::Fleet(Options options, bool locks, std::string package_hash)
     : options_(std::move(options)), locks_(locks), package_hash_(std::move(package_hash)) {}
 
-absl::StatusOr<RemoteShell*> Fleet::Connect(const DesiredMember& member,
-                                            const DesiredState& desired) {
+RemoteShell* Fleet::Connect(const DesiredMember& member, const DesiredState& desired) {
   auto host = options_.ssh_hosts.find(member.host);
   // A removed member's name may belong to another machine by now.
   const bool owns_name = !member.IsRemoved() || std::ranges::count(desired.members, member.name,
@@ -100,13 +119,15 @@ absl::StatusOr<RemoteShell*> Fleet::Connect(const DesiredMember& member,
   if (shell != nullptr) return shell.get();
   shell = std::make_unique<RemoteShell>(destination, short_timeout());
   if (!locks_ || !absl::IsFailedPrecondition(shell->Lock(absl::ZeroDuration()))) return shell.get();
-  Say(absl::StrCat("Wait until another run has ended on ", member.name));
-  const absl::Status locked = shell->Lock(options_.timeout);
+  if (lock_faults_.empty()) Say(absl::StrCat("Wait until another run has ended on ", member.name));
+  const absl::Status locked =
+      shell->Lock(lock_faults_.empty() ? options_.timeout : absl::ZeroDuration());
   if (!absl::IsFailedPrecondition(locked)) return shell.get();
-  return absl::AbortedError(absl::StrCat(
+  lock_faults_[shell.get()] = absl::StrCat(
       "another `etcddutl cluster` holds ", member.name, ". Try again when it has ended. On that ",
       "machine, `lslocks` shows the shell that has locked /etc/default. ",
-      LastLines(std::string(locked.message()))));
+      LastLines(std::string(locked.message())));
+  return shell.get();
 }
 
 Fleet::Answer Fleet::Ask(const DesiredMember& member) const {
@@ -124,11 +145,15 @@ Fleet::Answer Fleet::Ask(const DesiredMember& member) const {
 }
 
 // All runs take the locks in the same order. One login at a time also lets ssh ask its questions.
-absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Reading& reading,
-                         std::vector<Answer>& answers) {
+absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Obstacles obstacles,
+                         Reading& reading, std::vector<Answer>& answers) {
   const size_t first = reading.hosts.size();
   for (const DesiredMember& member : members) {
-    ETCDD_ASSIGN_OR_RETURN(RemoteShell* const shell, Connect(member, reading.desired));
+    RemoteShell* const shell = Connect(member, reading.desired);
+    if (const auto fault = lock_faults_.find(shell); fault != lock_faults_.end()) {
+      if (obstacles == Obstacles::kFail) return absl::AbortedError(fault->second);
+      if (reading.facts.obstacle.empty()) reading.facts.obstacle = fault->second;
+    }
     if (std::ranges::count(reading.hosts, shell, &Host::shell) != 0) {
       return absl::InvalidArgumentError(absl::StrCat(
           member.name, " has the machine of another member. Check its address and --ssh-host"));
@@ -146,10 +171,20 @@ absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Reading& rea
     m.is_removed = member.IsRemoved();
     m.is_standby = member.is_standby;
     m.was_added = member.was_added;
-    const auto output = host.shell->Look({"probe", member.name}, short_timeout());
+    m.address = member.host;
+    if (lock_faults_.contains(host.shell)) {
+      m.fault = "another run holds its lock";
+      answers[first + i].status = absl::UnavailableError(m.fault);
+      return;
+    }
+    auto output = host.shell->Look({"print_settings"}, short_timeout());
+    if (output.ok()) {
+      output =
+          host.shell->Look(Probe(*output).Request(member, reading.desired.token), short_timeout());
+    }
     if (output.ok()) {
       host.probe = Probe(*output);
-      host.probe.Describe(member, reading.desired.token, package_hash_, m);
+      host.probe.Describe(member, reading.desired, package_hash_, m);
     } else {
       // What the probe has printed includes the settings, which may have secrets.
       m.fault = host.shell->status().ok() ? "its shell has failed"
@@ -210,26 +245,33 @@ void Fleet::DescribeCluster(const std::vector<Answer>& answers, Reading& reading
 }
 
 absl::StatusOr<init::ClusterDirectory> Fleet::OpenDirectory() const {
-  constexpr int kTriesMax = 20;
-  for (int tries = 1;; ++tries) {
-    auto directory = init::ClusterDirectory::Open(options_.dir);
-    if (!absl::IsUnavailable(directory.status()) || tries == kTriesMax) return directory;
-    Pause();
-  }
+  absl::Status fault;
+  auto directory = OpenWhenFree(options_.dir, fault);
+  ETCDD_RETURN_IF_ERROR(fault);
+  return directory;
 }
 
-absl::StatusOr<Reading> Fleet::Read() {
+absl::StatusOr<Reading> Fleet::ReadWith(Obstacles obstacles) {
   Reading reading;
+  absl::Status fault;
   {
-    ETCDD_ASSIGN_OR_RETURN(const auto directory, OpenDirectory());
-    ETCDD_ASSIGN_OR_RETURN(reading.desired, ReadDesiredState(directory));
+    ETCDD_ASSIGN_OR_RETURN(const auto directory, OpenWhenFree(options_.dir, fault));
+    auto desired = ReadDesiredState(directory, fault);
+    if (!desired.ok()) return fault.ok() ? desired.status() : fault;
+    reading.desired = *std::move(desired);
   }
+  if (std::ranges::all_of(reading.desired.members,
+                          [](const DesiredMember& member) { return member.revoked.empty(); })) {
+    obstacles = Obstacles::kFail;
+  }
+  if (obstacles == Obstacles::kFail) ETCDD_RETURN_IF_ERROR(fault);
+  reading.facts.obstacle = std::string(fault.message());
   reading.facts.changes = reading.desired.changes;
   for (const auto& named : options_.ssh_hosts) {
     const auto is_named = [&named](const DesiredMember& member) {
       return member.name == named.first || member.host == named.first;
     };
-    if (std::ranges::any_of(reading.desired.members, is_named) ||
+    if (!fault.ok() || std::ranges::any_of(reading.desired.members, is_named) ||
         std::ranges::any_of(reading.desired.removed, is_named)) {
       continue;
     }
@@ -237,7 +279,7 @@ absl::StatusOr<Reading> Fleet::Read() {
         absl::StrCat("--ssh-host: the directory has no member ", ForTerminal(named.first)));
   }
   std::vector<Answer> answers;
-  ETCDD_RETURN_IF_ERROR(Look(reading.desired.members, reading, answers));
+  ETCDD_RETURN_IF_ERROR(Look(reading.desired.members, obstacles, reading, answers));
   // A removed machine is left alone once a run has succeeded after its removal.
   const auto unapplied = init::LastChangeByUrl(UnappliedChanges(reading));
   const bool has_member = std::ranges::any_of(
@@ -252,16 +294,42 @@ absl::StatusOr<Reading> Fleet::Read() {
       removed.push_back(member);
     }
   }
-  ETCDD_RETURN_IF_ERROR(Look(removed, reading, answers));
+  ETCDD_RETURN_IF_ERROR(Look(removed, obstacles, reading, answers));
   for (Machine& m : reading.facts.machines) {
     m.is_in_settings = std::ranges::any_of(
         reading.hosts, [&m](const Host& host) { return host.probe.Lists(m.peer_url); });
   }
+  DescribeFailovers(reading);
   DescribeCluster(answers, reading);
+  for (const Host& host : reading.hosts) Remember(host, &LastSeen::NoteMatches);
   return reading;
 }
 
+void Fleet::Remember(const Host& host, LastSeenNote note) const {
+  if (!locks_ || options_.is_dry_run) return;
+  LastSeen seen = host.desired.last_seen;
+  (seen.*note)(host.probe.Hashes(), Probe::HashesOf(host.desired));
+  if (seen.Text() == host.desired.last_seen.Text()) return;
+  const auto directory = OpenDirectory();
+  const std::string folder = host.desired.name + "/";
+  if (!directory.ok() || !directory->Has(folder + init::kMemberSettings)) return;
+  // A directory may be read-only. A record that is too old leads only to a warning or a refusal.
+  directory->Replace({{folder + init::kLastSeen, seen.Text()}}).IgnoreError();
+}
+
+absl::Status Fleet::CheckLocks(const Reading& reading) const {
+  for (size_t i = 0; i < reading.hosts.size(); ++i) {
+    if (!reading.facts.machines[i].IsReached()) continue;
+    const absl::Status held = reading.hosts[i].shell->Look({"true"}, short_timeout()).status();
+    if (held.ok()) continue;
+    return absl::AbortedError(absl::StrCat("this run has lost its lock on ",
+                                           reading.hosts[i].desired.name, ": ", held.message()));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status Fleet::AddLearner(const Reading& reading, const Host& host) const {
+  ETCDD_RETURN_IF_ERROR(CheckLocks(reading));
   ETCDD_ASSIGN_OR_RETURN(const auto client, NewClient(options_, ServingEndpoints(reading, host)));
   etcdserverpb::MemberAddRequest request;
   request.set_islearner(true);
@@ -271,6 +339,7 @@ absl::Status Fleet::AddLearner(const Reading& reading, const Host& host) const {
 }
 
 absl::Status Fleet::RemoveMember(const Reading& reading, const Host& host) const {
+  ETCDD_RETURN_IF_ERROR(CheckLocks(reading));
   ETCDD_ASSIGN_OR_RETURN(const auto client, NewClient(options_, ServingEndpoints(reading, host)));
   etcdserverpb::MemberRemoveRequest request;
   request.set_id(host.member_id);
@@ -300,6 +369,12 @@ absl::StatusOr<std::string> HashOfFile(const std::string& path) {
     return absl::OkStatus();
   }));
   return absl::BytesToHexString(hash.Finish());
+}
+
+absl::StatusOr<std::string> HashOfPackage(const std::string& path) {
+  if (path.empty()) return "";
+  if (path.ends_with(".deb") || path.ends_with(".tar.gz")) return HashOfFile(path);
+  return absl::InvalidArgumentError("--package takes a file NAME.deb or NAME.tar.gz");
 }
 
 void Say(const std::string& text) {

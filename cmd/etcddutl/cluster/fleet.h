@@ -17,6 +17,7 @@
 #include "absl/time/time.h"
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/desired_state.h"
+#include "cmd/etcddutl/cluster/last_seen.h"
 #include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/cluster/probe.h"
 #include "cmd/etcddutl/cluster/remote_shell.h"
@@ -47,9 +48,19 @@ class Fleet {
   // With `locks`, it excludes other such runs from each machine that it reaches.
   Fleet(Options options, bool locks, std::string package_hash = "");
 
-  absl::StatusOr<Reading> Read();
+  absl::StatusOr<Reading> Read() { return ReadWith(Obstacles::kFail); }
+  // If the directory has revocations, a faulty folder or a lock that another run holds is no error.
+  // It goes to Facts::obstacle, and the reading has the other machines.
+  absl::StatusOr<Reading> ReadForRevocations() { return ReadWith(Obstacles::kReport); }
   // Waits for its lock, which each reading of another run holds for a moment.
   absl::StatusOr<init::ClusterDirectory> OpenDirectory() const;
+
+  // Fails if a lock has ended since `reading`. Another run may then have changed what it shows.
+  absl::Status CheckLocks(const Reading& reading) const;
+
+  // Updates the record in that member's folder of what its machine has.
+  using LastSeenNote = void (LastSeen::*)(const FileHashes&, const FileHashes&);
+  void Remember(const Host& host, LastSeenNote note) const;
 
   // They ask the members that serve in `reading`.
   absl::Status AddLearner(const Reading& reading, const Host& host) const;
@@ -64,17 +75,20 @@ class Fleet {
 
  private:
   struct Answer;
+  enum class Obstacles { kFail, kReport };
 
-  absl::StatusOr<RemoteShell*> Connect(const DesiredMember& member, const DesiredState& desired);
+  absl::StatusOr<Reading> ReadWith(Obstacles obstacles);
+  RemoteShell* Connect(const DesiredMember& member, const DesiredState& desired);
   Answer Ask(const DesiredMember& member) const;
-  absl::Status Look(const std::vector<DesiredMember>& members, Reading& reading,
-                    std::vector<Answer>& answers);
+  absl::Status Look(const std::vector<DesiredMember>& members, Obstacles obstacles,
+                    Reading& reading, std::vector<Answer>& answers);
   static void DescribeCluster(const std::vector<Answer>& answers, Reading& reading);
 
   const Options options_;
   const bool locks_;
   const std::string package_hash_;
   std::map<std::string, std::unique_ptr<RemoteShell>> shells_;  // by destination
+  std::map<const RemoteShell*, std::string> lock_faults_;       // of those without their lock
 };
 
 // Calls `work` for each number below `count`, each on a thread of its own.
@@ -82,6 +96,9 @@ void InParallel(size_t count, absl::FunctionRef<void(size_t)> work);
 
 // SHA-256, in hexadecimal.
 absl::StatusOr<std::string> HashOfFile(const std::string& path);
+
+// The same for the file of --package, whose name it checks. Empty for an empty path.
+absl::StatusOr<std::string> HashOfPackage(const std::string& path);
 
 // Prints a line of progress.
 void Say(const std::string& text);

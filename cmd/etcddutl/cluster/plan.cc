@@ -13,7 +13,8 @@ namespace {
 using MaybeStep = std::optional<Step>;
 
 constexpr char kUseNewest[] =
-    ". Use the newest copy of the directory, or see docs/reference/cluster-command.md";
+    ". Use the newest copy of the directory, or see docs/reference/cluster-command.md. If this is "
+    "the newest, its folders may have lost lines of the file membership.log";
 
 int Quorum(int voters) { return voters / 2 + 1; }
 
@@ -31,7 +32,12 @@ bool NeedsStart(const Machine& m) {
 
 template <typename... Parts>
 Step Do(Action action, const Machine& m, const Parts&... parts) {
-  return {action, m.peer_url, absl::StrCat(parts...)};
+  Step step = {action, m.peer_url, absl::StrCat(parts...)};
+  if (!step.IsChange()) return step;
+  const bool installs = action == Action::kStart || action == Action::kRestart;
+  absl::StrAppend(&step.text, " (", m.address,
+                  installs && !m.versions.empty() ? ", " + m.versions : "", ")");
+  return step;
 }
 
 Step Unreached(const Machine& m) {
@@ -40,8 +46,7 @@ Step Unreached(const Machine& m) {
 
 class Planner {
  public:
-  Planner(const Facts& facts, bool allows_downtime)
-      : facts_(facts), allows_downtime_(allows_downtime) {
+  Planner(const Facts& facts, Allowances allows) : facts_(facts), allows_(allows) {
     for (const Machine& m : facts.machines) {
       (m.is_removed ? removed_ : members_).push_back(&m);
       voters_ += IsVoter(m) ? 1 : 0;
@@ -57,12 +62,18 @@ class Planner {
   }
 
   Step Next() const {
-    if (const auto objection = FindObjection(facts_)) return {Action::kRefuse, "", *objection};
-    if (const Machine* m = Find(members_, &Machine::awaits_restore)) return DuringRestore(*m);
-    if (const MaybeStep step = UpdateFiles()) return *step;
+    if (const MaybeStep step = Revoke()) return *step;
+    const MaybeStep refusal = Refusal();
+    if (const MaybeStep step = refusal ? MaybeStep() : UpdateFiles()) return *step;
+    std::vector<std::string> failures;
+    for (const Machine& m : facts_.machines) {
+      if (!m.failure.empty()) failures.push_back(m.failure);
+    }
+    if (refusal) failures.push_back(refusal->text);
+    if (!failures.empty()) return {Action::kRefuse, "", absl::StrJoin(failures, "\n")};
     if (!facts_.has_quorum) return WithoutQuorum();
     for (const auto stage :
-         {&Planner::Add, &Planner::Settle, &Planner::Remove, &Planner::Restart}) {
+         {&Planner::Add, &Planner::Enable, &Planner::Settle, &Planner::Remove, &Planner::Restart}) {
       if (const MaybeStep step = (this->*stage)()) return *step;
     }
     const Machine* const unreached = FindUnreached();
@@ -83,19 +94,50 @@ class Planner {
     return Find(members_, [](const Machine& m) { return !m.IsReached(); });
   }
 
-  // These steps stop nobody. They come first, so that nothing delays a revocation, and so that the
-  // machines have recorded a membership change before it is made.
-  MaybeStep UpdateFiles() const {
+  // Nothing may delay a revocation. Lists only grow, so even an older directory may give its own.
+  MaybeStep Revoke() const {
     for (const Machine& m : facts_.machines) {
-      if (!m.has_more_revocations) continue;
-      return Do(Action::kTakeRevocations, m, "Add the revocations of ", m.name,
+      if (!m.failure.empty() || (!m.has_more_revocations && !m.has_more_certificates)) continue;
+      return Do(Action::kTakeRevocations, m, "Add the ",
+                m.has_more_revocations ? "revocations" : "client certificates", " of ", m.name,
                 " to the directory, which lacks some");
     }
+    for (const Machine& m : facts_.machines) {
+      if (!m.failure.empty() || !m.lacks_revocations) continue;
+      return Do(Action::kRevoke, m, "Update clients.crl on ", m.name);
+    }
+    return std::nullopt;
+  }
+
+  // Why nothing else may be changed.
+  MaybeStep Refusal() const {
+    if (!facts_.obstacle.empty()) return Step{Action::kRefuse, "", facts_.obstacle};
+    if (const auto objection = FindObjection(facts_)) return Step{Action::kRefuse, "", *objection};
+    if (const Machine* m = Find(members_, &Machine::awaits_restore)) {
+      return Do(Action::kRefuse, *m, "a restore has not ended on ", m->name,
+                ". Repeat that `etcddutl cluster restore`, or give it up with `etcddutl cluster "
+                "restore --abort`");
+    }
+    for (const Machine* m : members_) {
+      if (m->newer_files.empty() || allows_.overwriting) continue;
+      return Do(Action::kRefuse, *m, "this directory has not installed the present ",
+                m->newer_files, " of ", m->name, ", so it may be an older copy. The cause may ",
+                "also be an install by hand, or a read-only or fresh checkout. Use the newest ",
+                "copy, or to undo that change, add --overwrite");
+    }
+    return std::nullopt;
+  }
+
+  // These steps stop nobody. They come early, so that the machines have recorded a membership
+  // change before it is made.
+  MaybeStep UpdateFiles() const {
     for (const Machine* m : removed_) {
+      if (!m->failure.empty()) continue;
       if (!IsVoter(*m) || !m->is_installed || m->changes == facts_.changes) continue;
       return Do(Action::kCopyFiles, *m, "Update membership.log on ", m->name);
     }
     for (const Machine* m : members_) {
+      if (!m->failure.empty()) continue;
       if (!m->stale_files.empty()) {
         return Do(Action::kCopyFiles, *m, "Update ", m->stale_files, " on ", m->name);
       }
@@ -120,10 +162,12 @@ class Planner {
     return {Action::kRefuse, "", "most voters lack the files of install.sh. Install them with it"};
   }
 
+  static Step WithoutProgram(const Machine& m) {
+    return Do(Action::kRefuse, m, m.name, " does not have etcdd. Give --package");
+  }
+
   static Step Start(const Machine& m) {
-    if (m.lacks_program) {
-      return Do(Action::kRefuse, m, m.name, " does not have etcdd. Give --package");
-    }
+    if (m.lacks_program) return WithoutProgram(m);
     return Do(
         Action::kStart, m, m.is_installed ? "Start " : "Install and start ", m.name,
         m.has_data && !m.is_installed && !IsRunning(m) ? ", whose machine has data already" : "");
@@ -134,15 +178,12 @@ class Planner {
               ", and delete its secrets. Its data stays");
   }
 
-  // The restore cannot end until a lost machine is replaced. No member with data may start.
-  Step DuringRestore(const Machine& waiting) const {
-    const Machine* const empty = Find(members_, [](const Machine& m) {
-      // One that runs without being installed is the package's cluster of one, and has no writes.
-      return !m.is_installed && m.is_in_settings && (!m.has_data || IsRunning(m));
-    });
-    if (empty != nullptr && FindUnreached() == nullptr) return Start(*empty);
-    return Do(Action::kRefuse, waiting, "a restore has not ended on ", waiting.name,
-              ". Repeat that `etcddutl cluster restore`");
+  // A removed machine is in the facts until a run has seen the cluster without it. Before the first
+  // install, it may be a mistyped address.
+  const Machine* FindUnseenMember() const {
+    const Machine* const member = FindUnreached();
+    if (member != nullptr || Find(members_, HasOwnData) == nullptr) return member;
+    return Find(removed_, [](const Machine& m) { return !m.IsReached(); });
   }
 
   Step WithoutQuorum() const {
@@ -156,11 +197,24 @@ class Planner {
     for (const Machine* m : removed_) {
       if (m->is_installed && !m->has_data && unreached == nullptr) return Retire(*m);
     }
-    for (const Machine* m : members_) {
+    const auto is_survivor = [this](const Machine& m) {
+      return m.has_failed_over && !m.is_left_behind &&
+             !(allows_.unreachable && m.service == Service::kFailing);
+    };
+    const bool has_survivor = Find(members_, is_survivor) != nullptr;
+    const auto is_due = [&](const Machine& m) {
+      // The two sites may not reach each other, so nothing would stop a second cluster.
+      if (m.is_left_behind && has_survivor) return false;
       // The machine that is missing may know of a newer directory.
-      if (m->IsReached() && NeedsStart(*m) && (m->is_installed || unreached == nullptr)) {
-        return Start(*m);
-      }
+      return m.IsReached() && NeedsStart(m) && (m.is_installed || unreached == nullptr);
+    };
+    const Machine* next =
+        Find(members_, [&](const Machine& m) { return is_due(m) && is_survivor(m); });
+    if (next == nullptr) next = Find(members_, is_due);
+    const Machine* const unseen = allows_.unreachable ? nullptr : FindUnseenMember();
+    if (next != nullptr && unseen == nullptr) return Start(*next);
+    if (next != nullptr && Find(members_, IsRunning) == nullptr) {
+      return Do(Action::kRefuse, *unseen, Unreached(*unseen).text, ". ", kMayHaveFailedOver);
     }
     if (unreached != nullptr && Find(members_, IsRunning) == nullptr) return Unreached(*unreached);
     return {Action::kWait, "", "Wait for a quorum"};
@@ -197,6 +251,14 @@ class Planner {
     }
     // It would join by itself, unless its address is that of a removed member.
     return IfQuorumIsHeld(Do(Action::kAdmit, *joining, "Add ", joining->name, " to the cluster"));
+  }
+
+  MaybeStep Enable() const {
+    const Machine* const next = Find(members_, [](const Machine& m) {
+      return m.is_disabled && m.role != Role::kNone && IsRunning(m);
+    });
+    if (next == nullptr) return std::nullopt;
+    return Do(Action::kEnable, *next, "Enable the service of ", next->name, " for the next boot");
   }
 
   MaybeStep Settle() const {
@@ -250,11 +312,12 @@ class Planner {
   }
 
   Step Restarting(const Machine& m) const {
+    if (m.lacks_program) return WithoutProgram(m);
     Step step = Do(Action::kRestart, m, "Restart ", m.name, " for ", m.restart_cause);
     step.loses_quorum = !KeepsQuorumWithout(m, voters_);
     if (!step.loses_quorum) return IfQuorumIsHeld(step);
     step.text += ". The cluster is unavailable meanwhile";
-    if (allows_downtime_) return IfQuorumIsHeld(step);
+    if (allows_.downtime) return IfQuorumIsHeld(step);
     const Machine* const down =
         Find(members_, [](const Machine& other) { return IsVoter(other) && !other.IsReached(); });
     return Do(Action::kRefuse, m, m.name, " must restart for ", m.restart_cause,
@@ -270,7 +333,7 @@ class Planner {
   }
 
   const Facts& facts_;
-  const bool allows_downtime_;
+  const Allowances allows_;
   Machines members_;
   Machines removed_;
   int voters_ = 0;
@@ -293,6 +356,7 @@ void AssumeSuccess(Action action, Machine& m, Facts& facts) {
   }
   if (action == kStart || action == kRestart) {
     m.restart_cause.clear();
+    m.is_disabled &= m.service != Service::kStopped;
     m.service = Service::kStarting;
     if (facts.has_quorum && (m.role != Role::kNone || !m.was_added)) AssumeSettled(m);
   }
@@ -300,10 +364,13 @@ void AssumeSuccess(Action action, Machine& m, Facts& facts) {
   if (action == kDeleteCopy) m.has_copied_secrets = false;
   if (action == kRetire) m.is_installed = false;
   if (action == kRemove) m.role = Role::kNone;
+  if (action == kEnable) m.is_disabled = false;
+  if (action == kRevoke) m.lacks_revocations = false;
   if (action != kTakeRevocations) return;
+  const bool adds_revocations = m.has_more_revocations;
   for (Machine& each : facts.machines) {
-    each.has_more_revocations = false;
-    if (each.is_installed && each.stale_files.empty()) each.stale_files = "clients.crl";
+    each.lacks_revocations |= adds_revocations && each.is_installed && !each.has_more_revocations;
+    each.has_more_revocations = each.has_more_certificates = false;
   }
 }
 
@@ -334,14 +401,12 @@ std::optional<std::string> FindObjection(const Facts& facts) {
          "one member in the directory until the new ones have joined";
 }
 
-Step NextStep(const Facts& facts, bool allows_downtime) {
-  return Planner(facts, allows_downtime).Next();
-}
+Step NextStep(const Facts& facts, Allowances allows) { return Planner(facts, allows).Next(); }
 
-std::vector<Step> Plan(Facts facts, bool allows_downtime) {
+std::vector<Step> Plan(Facts facts, Allowances allows) {
   std::vector<Step> steps;
   while (true) {
-    const Step step = NextStep(facts, allows_downtime);
+    const Step step = NextStep(facts, allows);
     if (step.action == Action::kDone) return steps;
     steps.push_back(step);
     if (step.action == Action::kRefuse || step.peer_url.empty()) return steps;

@@ -18,6 +18,7 @@ enum class Role { kNone, kLearner, kVoter };
 struct Machine {
   std::string name;
   std::string peer_url;  // unlike the name, it is unique
+  std::string address;
 
   // What the directory says.
   bool is_removed = false;
@@ -30,15 +31,25 @@ struct Machine {
   std::string changes;        // its copy of Facts::changes
   std::string stale_files;    // those that differ, and that need no restart
   std::string restart_cause;  // empty: it needs none
+  std::string newer_files;    // those that another copy of the directory has installed
+  std::string versions;       // what a start or restart changes, such as "from 1.3.0 to 1.4.0"
   Service service = Service::kStopped;
-  bool is_installed = false;  // it has this member's settings
+  bool is_disabled = false;      // it would not start after a reboot
+  bool has_failed_over = false;  // at some time
+  bool is_left_behind = false;   // a failover has removed it, and it has not joined again
+  bool is_installed = false;     // it has this member's settings
   bool lacks_program = false;
   bool has_data = false;
   bool has_copied_secrets = false;  // in a home directory
   bool has_more_revocations = false;
+  bool has_more_certificates = false;  // of clients, from another copy of the directory
+  bool lacks_revocations = false;
   bool has_leader = false;
   bool awaits_restore = false;
   bool is_in_settings = false;  // an installed member lists it
+
+  // What this run has found: the error of a step that only copies or deletes files.
+  std::string failure;
 
   // What the cluster says, if it has a quorum.
   Role role = Role::kNone;
@@ -53,6 +64,8 @@ struct Machine {
 struct Facts {
   std::vector<Machine> machines;
   std::string changes;  // the directory's additions and removals, one a line; only grows
+  // A folder that cannot be read, or a lock that another run holds. It allows only revocations.
+  std::string obstacle;
   bool has_quorum = false;
   std::string cluster_fault;           // why no member has answered
   std::vector<std::string> strangers;  // members of the cluster that are not in `machines`
@@ -64,9 +77,11 @@ enum class Action {
   kWait,
   // The rest change something.
   kTakeRevocations,
+  kRevoke,
   kCopyFiles,
   kDeleteCopy,
   kStart,
+  kEnable,
   kAdmit,
   kRemove,
   kRetire,
@@ -80,15 +95,29 @@ struct Step {
   bool loses_quorum = false;
 
   bool IsChange() const { return action > Action::kWait; }
+  // If such a step fails, set Machine::failure and go on, so that the other machines get theirs.
+  bool ChangesOnlyFiles() const { return IsChange() && action < Action::kStart; }
 };
+
+// What the operator has allowed with a flag.
+struct Allowances {
+  bool downtime = false;
+  bool unreachable = false;  // to start members without a quorum, and without seeing all
+  bool overwriting = false;  // of Machine::newer_files
+};
+
+// Why members that are stopped stay so.
+inline constexpr char kMayHaveFailedOver[] =
+    "It may have failed over, so starting the others could create a second cluster. If it has not, "
+    "add --ignore-unreachable";
 
 // Why nothing may be changed: the directory is not the newest of this cluster.
 std::optional<std::string> FindObjection(const Facts& facts);
 
 // Read the facts again after each step.
-Step NextStep(const Facts& facts, bool allows_downtime);
+Step NextStep(const Facts& facts, Allowances allows);
 
 // The steps if each one succeeds. They end early with a refusal, or with the wait for a quorum.
-std::vector<Step> Plan(Facts facts, bool allows_downtime);
+std::vector<Step> Plan(Facts facts, Allowances allows);
 
 }  // namespace etcdd::utl::cluster

@@ -1,6 +1,7 @@
 #include "cmd/etcddutl/cluster/probe.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <utility>
 
@@ -12,29 +13,39 @@
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
+#include "cmd/etcddutl/init/membership_log.h"
+#include "cmd/etcddutl/init/record.h"
 #include "cmd/etcddutl/init/settings.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/objects/digests.h"
+#include "server/backup/objects/store_url.h"
+#include "server/base/disk/files.h"
 #include "server/config/peer_secrets.h"
+#include "server/datadir/failover_record.h"
+#include "server/membership/peer_identity.h"
 
 namespace etcdd::utl::cluster {
 namespace {
 
 constexpr char kPresent[] = "settings";
-constexpr char kStarted[] = ".started.env";
+constexpr const char* kStarted = init::kStartedCopy;
+constexpr std::array kReplaceableFiles = {init::kCaCertificate, init::kServerCertificate,
+                                          init::kPeerSecret, init::kBackupKey,
+                                          init::kBackupCredentials};
 
 std::string HashOf(const std::string& text) {
   return absl::BytesToHexString(objects::Sha256(text));
 }
 
-// A file that cannot be parsed differs from each file of the directory.
-init::Variables VariablesOf(const std::string& text) {
-  return ParseEnvironmentFile(text).value_or(init::Variables{{"", ""}});
+init::Variables VariablesOf(const std::string& text) { return InstalledVariables(text); }
+
+std::string HashOfSettings(const std::string& text) {
+  return HashOf(init::PlainSettingsText(text));
 }
 
 // Such as " (ETCD_A, ETCD_B)". A value may be a secret.
 std::string NamesThatDiffer(const init::Variables& found, const init::Variables& wanted) {
-  if (found.empty() || found.contains("")) return "";
+  if (found.empty() || found == wanted) return "";
   init::Variables different;
   std::ranges::set_symmetric_difference(found, wanted, std::inserter(different, different.end()));
   const auto name = [](std::string* out, const auto& each) { out->append(each.first); };
@@ -66,6 +77,119 @@ std::string Probe::FileText(const std::string& key) const {
   return absl::Base64Unescape(Value(key), &text) ? text : "";
 }
 
+std::string Probe::Setting(const std::string& variable) const {
+  return VariablesOf(FileText(kPresent))[variable];
+}
+
+std::vector<std::string> Probe::Request(const DesiredMember& member,
+                                        const std::string& token) const {
+  const auto setting_or = [this](const char* variable, const std::string& otherwise) {
+    const std::string value = Setting(variable);
+    return value.empty() ? otherwise : value;
+  };
+  const std::string data = setting_or("ETCD_DATA_DIR", "/var/lib/etcdd");
+  const auto archive = objects::ParseStoreUrl(Setting("ETCD_BACKUP_URL"));
+  const bool is_local = archive.ok() && archive->kind == objects::StoreUrl::Kind::kDirectory;
+  // Without settings, the package's cluster of one has its metrics on the client port.
+  return {"probe",
+          member.name,
+          token,
+          data,
+          setting_or("ETCD_WAL_DIR", data + "/member/wal"),
+          setting_or("ETCD_LISTEN_METRICS_URLS", "http://127.0.0.1:2379"),
+          is_local ? archive->path : ""};
+}
+
+std::string Probe::ValuesForScript(const std::string& settings) const {
+  return "ETCDD_VALUES=" +
+         init::ValuesForScript(settings, FileText(init::kInstalledCopy), FileText(kStarted));
+}
+
+bool Probe::NeedsPackage(const std::string& package_hash) const {
+  return !package_hash.empty() && (Value("package") != package_hash || Has("unfinished-package"));
+}
+
+std::string Probe::Version() const {
+  return ForTerminal(Value(Has("running-version") ? "running-version" : "version"));
+}
+
+std::string Probe::BackupFault() const {
+  if (Has("unwritable-archive")) return "cannot write to the directory of its backup";
+  if (!Has("backup-condition")) return "";
+  return absl::StrCat("has a backup that does not work (", ForTerminal(Value("backup-condition")),
+                      ")");
+}
+
+bool Probe::HidesBackup() const { return !Setting("ETCD_BACKUP_URL").empty() && !Has("revision"); }
+
+bool Probe::HasOtherCredentials(const DesiredMember& member) const {
+  return Has(kStarted) && Differs(member, init::kBackupCredentials);
+}
+
+// A failover changes the bootstrap id, and a member that joins later gets the new one.
+bool Probe::IsLeftBehindBy(const Probe& other, const std::string& peer_url) const {
+  using Stage = server::FailoverRecord::Stage;
+  const auto record =
+      server::ParseFailoverRecord(base::WithoutChecksum(other.FileText("failover")).value_or(""));
+  if (!record.has_value()) return false;
+  if (record->stage != Stage::kWritten && record->stage != Stage::kClaimed) return false;
+  const auto own =
+      membership::ParsePeerIdentity(base::WithoutChecksum(FileText("bootstrap")).value_or(""));
+  if (own.has_value() && own->bootstrap.known()) {
+    return own->bootstrap.value == record->bootstrap_id;
+  }
+  return std::ranges::any_of(record->others, [&peer_url](const auto& urls) {
+    return std::ranges::count(urls, peer_url) > 0;
+  });
+}
+
+FileHashes Probe::Hashes() const {
+  FileHashes hashes;
+  if (!Has(kStarted)) return hashes;
+  hashes[init::kMemberSettings] = HashOfSettings(FileText(kStarted));
+  for (const char* file : kReplaceableFiles) {
+    const std::string key = absl::StrCat("hash:", file);
+    if (Has(key)) hashes[file] = Value(key);
+  }
+  return hashes;
+}
+
+FileHashes Probe::HashesOf(const DesiredMember& member) {
+  FileHashes hashes;
+  if (member.IsRemoved()) return hashes;
+  hashes[init::kMemberSettings] = HashOfSettings(member.folder.at(init::kMemberSettings));
+  for (const char* file : kReplaceableFiles) {
+    if (member.folder.contains(file)) hashes[file] = HashOf(member.folder.at(file));
+  }
+  return hashes;
+}
+
+std::string Probe::NewerFiles(const DesiredMember& member) const {
+  std::vector<std::string> files = member.last_seen.InstalledByOthers(Hashes(), HashesOf(member));
+  // A certificate shows its age itself.
+  const auto present = init::CertificateFromPem(FileText(init::kServerCertificate));
+  const auto offered = init::CertificateFromPem(member.folder.at(init::kServerCertificate));
+  if (present.ok() && offered.ok()) {
+    const auto stays = [&](const init::Host& host) {
+      return std::ranges::count(offered->hosts, host.text, &init::Host::text) > 0;
+    };
+    if (present->IsOlderThan(*offered) && present->public_key == offered->public_key &&
+        std::ranges::all_of(present->hosts, stays)) {
+      std::erase(files, init::kServerCertificate);
+    } else if (offered->IsOlderThan(*present) &&
+               std::ranges::count(member.last_seen.Unknown(Hashes(), HashesOf(member)),
+                                  init::kServerCertificate) > 0) {
+      files.emplace_back(init::kServerCertificate);
+    }
+  }
+  for (std::string& file : files) {
+    if (file != init::kMemberSettings) continue;
+    file = "settings" + NamesThatDiffer(VariablesOf(FileText(kStarted)),
+                                        VariablesOf(member.folder.at(init::kMemberSettings)));
+  }
+  return absl::StrJoin(files, ", ");
+}
+
 bool Probe::Lists(const std::string& peer_url) const {
   return absl::StrContains(VariablesOf(FileText(kStarted))[init::kInitialCluster] + ",",
                            "=" + peer_url + ",");
@@ -73,8 +197,10 @@ bool Probe::Lists(const std::string& peer_url) const {
 
 bool Probe::Differs(const DesiredMember& member, const char* file) const {
   const auto found = member.folder.find(file);
+  // A running member has read its files already. After a reboot it needs them again.
   return found != member.folder.end() &&
-         HashOf(found->second) != Value(absl::StrCat("hash:", file));
+         (HashOf(found->second) != Value(absl::StrCat("hash:", file)) ||
+          Has(absl::StrCat("unreadable:", file)));
 }
 
 bool Probe::SharesPeerSecret(const DesiredMember& member) const {
@@ -83,6 +209,13 @@ bool Probe::SharesPeerSecret(const DesiredMember& member) const {
   return file.ok() && std::ranges::any_of(file->secrets, [this](const std::string& secret) {
            return Has("secret:" + HashOf(secret));
          });
+}
+
+// install.sh writes the secrets before the settings, and each under another name first.
+bool Probe::HasSecretOf(const DesiredMember& member) const {
+  const std::string hash = HashOf(member.folder.at(init::kPeerSecret));
+  const std::string key = absl::StrCat("hash:", init::kPeerSecret);
+  return Value(key) == hash || Value(key + ".new") == hash;
 }
 
 std::string Probe::ObjectionTo(const DesiredMember& member, bool has_token) const {
@@ -101,7 +234,7 @@ std::string Probe::ObjectionTo(const DesiredMember& member, bool has_token) cons
     return "has no peer secret in common with the directory. Rotate that secret step by step, as "
            "docs/security.md shows";
   }
-  if (const std::string name = VariablesOf(FileText(".installed.env"))["ETCD_NAME"];
+  if (const std::string name = VariablesOf(FileText(init::kInstalledCopy))["ETCD_NAME"];
       !name.empty() && name != member.name) {
     return absl::StrCat("has the member ", name, ". Apply its removal before you add ",
                         member.name);
@@ -117,45 +250,65 @@ std::string Probe::ObjectionTo(const DesiredMember& member, bool has_token) cons
 // Comments are no reason.
 std::string Probe::RestartCause(const DesiredMember& member,
                                 const std::string& package_hash) const {
-  if (!package_hash.empty() && Value("package") != package_hash) return "the package";
+  if (NeedsPackage(package_hash)) return "the package";
+  if (Has("unfinished-package")) return "its half-installed package";
   if (Has("new-program")) return "its new program";
   const init::Variables wanted = VariablesOf(member.folder.at(init::kMemberSettings));
   for (const char* copy : {kStarted, kPresent}) {
     const init::Variables found = VariablesOf(FileText(copy));
-    if (found != wanted) return "its new settings" + NamesThatDiffer(found, wanted);
+    if (found == wanted && ParseEnvironmentFile(FileText(copy)).ok()) continue;
+    return "its new settings" + NamesThatDiffer(found, wanted);
   }
   const bool has_new_secret = Has(".new-secrets") || Differs(member, init::kPeerSecret) ||
                               Differs(member, init::kBackupKey);
   return has_new_secret ? "its new secrets" : "";
 }
 
-void Probe::Describe(const DesiredMember& member, const std::string& token,
+void Probe::DescribeRevocations(const DesiredMember& member, const DesiredState& desired,
+                                Machine& m) const {
+  const net::RevokedSerials present = init::SerialsInList(FileText(init::kRevocationList));
+  m.has_more_revocations = !std::ranges::includes(member.revoked, present);
+  m.lacks_revocations = Has(kStarted) && !std::ranges::includes(present, member.revoked);
+  const std::string clients = FileText(kIssuedClients);
+  m.has_more_certificates =
+      clients != desired.record.ClientsText() && init::Record(desired.record).AddClients(clients);
+}
+
+void Probe::Describe(const DesiredMember& member, const DesiredState& desired,
                      const std::string& package_hash, Machine& m) const {
   bool has_token = false;
   bool has_url = false;
-  for (const char* copy : {kPresent, ".installed.env", kStarted}) {
+  bool has_settings = false;
+  for (const char* copy : {kPresent, init::kInstalledCopy, kStarted}) {
     init::Variables variables = VariablesOf(FileText(copy));
-    has_token |= variables["ETCD_INITIAL_CLUSTER_TOKEN"] == token;
+    has_settings |= !variables.empty();
+    has_token |= variables["ETCD_INITIAL_CLUSTER_TOKEN"] == desired.token;
     has_url |= variables["ETCD_INITIAL_ADVERTISE_PEER_URLS"].starts_with(member.peer_url);
   }
   if (member.IsRemoved()) {
-    if (!has_token || !has_url) return;  // the machine has another use by now
+    const bool is_ours = has_settings ? has_token && has_url : HasSecretOf(desired.members.front());
+    if (!is_ours) return;  // the machine has another use by now
+    DescribeRevocations(member, desired, m);
     m.is_installed = true;
   } else {
     m.objection = ObjectionTo(member, has_token);
+    if (has_token || m.objection.empty()) DescribeRevocations(member, desired, m);
     if (!m.objection.empty()) return;
     m.is_installed = has_token || Has(kStarted);
-    m.lacks_program = !Has("version") && package_hash.empty();
+    m.lacks_program =
+        (Value("version").empty() || Has("unfinished-package")) && package_hash.empty();
     m.restart_cause = RestartCause(member, package_hash);
-    m.has_more_revocations = !std::ranges::includes(
-        member.revoked, init::SerialsInList(FileText(init::kRevocationList)));
+    m.newer_files = NewerFiles(member);
+    m.is_disabled = m.is_installed && Has("disabled");
+    m.has_failed_over = m.is_installed && Has("failover");
     for (const char* file : {init::kBackupCredentials, init::kCaCertificate, init::kRevocationList,
                              init::kMembershipLog, init::kServerCertificate, init::kServerKey}) {
       if (!Has(kStarted) || !Differs(member, file)) continue;
+      if (m.lacks_revocations && std::string_view(file) == init::kRevocationList) continue;
       absl::StrAppend(&m.stale_files, m.stale_files.empty() ? "" : ", ", file);
     }
   }
-  m.changes = FileText(init::kMembershipLog);
+  m.changes = init::CanonicalLog(FileText(init::kMembershipLog));
   m.service = ServiceOf(Value("state"), Value("substate"));
   m.has_data = Has("data");
   m.has_copied_secrets = Has("copy");

@@ -6,8 +6,10 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "cmd/etcddutl/cluster/desired_state.h"
+#include "cmd/etcddutl/cluster/last_seen.h"
 #include "cmd/etcddutl/cluster/plan.h"
 
 namespace etcdd::utl::cluster {
@@ -16,6 +18,8 @@ namespace etcdd::utl::cluster {
 inline constexpr char kRestoredLine[] = "restored\n";
 // A machine's copy of the membership log, as of the last `apply` that has succeeded.
 inline constexpr char kAppliedLog[] = ".applied.log";
+// A machine's copy of init::Record::ClientsText.
+inline constexpr char kIssuedClients[] = ".issued.pem";
 
 class Probe {
  public:
@@ -25,14 +29,39 @@ class Probe {
   // Both are empty if the machine has printed no such line.
   std::string Value(const std::string& key) const;
   std::string FileText(const std::string& key) const;
+  // Of the machine's present settings; empty if they lack it.
+  std::string Setting(const std::string& variable) const;
+
+  // The request `probe`. Call it on the output of `print_settings`.
+  std::vector<std::string> Request(const DesiredMember& member, const std::string& token) const;
+  // The variable ETCDD_VALUES for install.sh, as NAME=VALUE. `settings` is the folder's file.
+  std::string ValuesForScript(const std::string& settings) const;
 
   // Fills in what ssh shows. `package_hash` is empty without --package.
-  void Describe(const DesiredMember& member, const std::string& token,
+  void Describe(const DesiredMember& member, const DesiredState& desired,
                 const std::string& package_hash, Machine& m) const;
+  bool NeedsPackage(const std::string& package_hash) const;
+  // Of the running program, or else of the installed one. Empty: there is none.
+  std::string Version() const;
+  // What is wrong with the member's backup, as the rest of a sentence; or nothing.
+  std::string BackupFault() const;
+  // Whether the member has a backup, but no metrics that would show its faults.
+  bool HidesBackup() const;
+  // Whether the folder's S3 credentials would replace others.
+  bool HasOtherCredentials(const DesiredMember& member) const;
+  // Whether a failover on the machine of `other` has removed this member, which has not rejoined.
+  bool IsLeftBehindBy(const Probe& other, const std::string& peer_url) const;
+  // Of the files that an older copy of the directory could replace.
+  FileHashes Hashes() const;
+  static FileHashes HashesOf(const DesiredMember& member);
   // Whether the settings with which the member has started list that URL.
   bool Lists(const std::string& peer_url) const;
 
  private:
+  bool HasSecretOf(const DesiredMember& member) const;
+  std::string NewerFiles(const DesiredMember& member) const;
+  void DescribeRevocations(const DesiredMember& member, const DesiredState& desired,
+                           Machine& m) const;
   bool SharesPeerSecret(const DesiredMember& member) const;
   std::string ObjectionTo(const DesiredMember& member, bool has_token) const;
   std::string RestartCause(const DesiredMember& member, const std::string& package_hash) const;

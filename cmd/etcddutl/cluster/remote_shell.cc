@@ -33,6 +33,19 @@ constexpr size_t kPieceBytes = 1 << 20;
 constexpr size_t kReplyBytesMax = 64 << 20;
 constexpr int kPollMilliseconds = 100;
 constexpr absl::Duration kGoodbyeMax = absl::Seconds(5);
+// The next run may have a much shorter --timeout than the one that has vanished.
+constexpr absl::Duration kSilenceMax = absl::Minutes(1);
+// The machine counts whole seconds.
+constexpr absl::Duration kSilenceMin = absl::Seconds(2);
+constexpr int kHeartbeatsPerSilence = 8;
+constexpr std::string_view kHeartbeat = "beat\n";
+
+// With the braces, a request that is cut off is a syntax error.
+std::string RequestLine(const std::vector<std::string>& words) {
+  std::string line = "{";
+  for (const std::string& word : words) absl::StrAppend(&line, " ", base::ShellWord(word));
+  return line + "; }\n";
+}
 
 }  // namespace
 
@@ -42,6 +55,8 @@ RemoteShell::RemoteShell(std::string destination, absl::Duration timeout)
 }
 
 RemoteShell::~RemoteShell() {
+  closing_.Notify();
+  if (heartbeats_.joinable()) heartbeats_.join();
   // The wait lets the next command find the machine cleaned up and unlocked.
   if (status_.ok()) Exchange("exit\n", kGoodbyeMax, [] { return false; }).IgnoreError();
   if (ssh_ == 0) return;
@@ -105,6 +120,7 @@ absl::Status RemoteShell::Exchange(std::string_view bytes, absl::Duration timeou
           absl::StrCat(destination_, " has not answered within ", absl::FormatDuration(timeout)));
     }
   }
+  has_failed_ = !status_.ok();
   return status_;
 }
 
@@ -127,10 +143,11 @@ absl::StatusOr<std::string> RemoteShell::AwaitReply(std::string_view bytes,
 
 absl::StatusOr<std::string> RemoteShell::Request(const std::vector<std::string>& words,
                                                  absl::Duration timeout) {
-  // With the braces, a request that is cut off is a syntax error.
-  std::string line = "{";
-  for (const std::string& word : words) absl::StrAppend(&line, " ", base::ShellWord(word));
-  return AwaitReply(line + "; }\n", timeout);
+  {
+    const absl::MutexLock lock(&sending_);
+    ETCDD_RETURN_IF_ERROR(Exchange(RequestLine(words), timeout, [] { return true; }));
+  }
+  return AwaitReply("", timeout);
 }
 
 absl::StatusOr<std::string> RemoteShell::Call(std::vector<std::string> words,
@@ -146,12 +163,28 @@ absl::StatusOr<std::string> RemoteShell::Look(std::vector<std::string> words,
 }
 
 absl::Status RemoteShell::Lock(absl::Duration wait) {
-  return Request({"lock", absl::StrCat(absl::ToInt64Seconds(wait))}, wait + timeout_).status();
+  const absl::Duration silence = std::clamp(timeout_, kSilenceMin, kSilenceMax);
+  const auto seconds = [](absl::Duration time) { return absl::StrCat(absl::ToInt64Seconds(time)); };
+  ETCDD_RETURN_IF_ERROR(
+      Request({"lock", seconds(wait), seconds(silence)}, wait + timeout_).status());
+  heartbeats_ = std::thread([this, silence] { SendHeartbeats(silence / kHeartbeatsPerSilence); });
+  // A power cut may have left the files of an earlier run.
+  return Call({"clean_up"}, timeout_).status();
+}
+
+void RemoteShell::SendHeartbeats(absl::Duration interval) {
+  while (!closing_.WaitForNotificationWithTimeout(interval) && !has_failed_) {
+    const absl::MutexLock lock(&sending_);
+    // So few bytes are sent whole or not at all. The next call notices a failure.
+    send(socket_->get(), kHeartbeat.data(), kHeartbeat.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  }
 }
 
 absl::Status RemoteShell::PutIntoFolder(const std::string& name, std::string_view content) {
+  const absl::MutexLock lock(&sending_);
   ETCDD_RETURN_IF_ERROR(
-      Request({"receive", "folder", name, absl::StrCat(content.size())}, timeout_).status());
+      AwaitReply(RequestLine({"receive", "folder", name, absl::StrCat(content.size())}), timeout_)
+          .status());
   return AwaitReply(content, timeout_).status();
 }
 
@@ -159,8 +192,9 @@ absl::Status RemoteShell::Upload(const std::string& name, const std::string& pat
   const auto disk = base::NewPosixFileSystem();
   ETCDD_ASSIGN_OR_RETURN(const auto file, disk->Open(path, base::OpenMode::kRead));
   ETCDD_ASSIGN_OR_RETURN(uint64_t left, file->Size());
+  const absl::MutexLock lock(&sending_);
   ETCDD_RETURN_IF_ERROR(
-      Request({"receive", "uploads", name, absl::StrCat(left)}, timeout_).status());
+      AwaitReply(RequestLine({"receive", "uploads", name, absl::StrCat(left)}), timeout_).status());
   status_.Update(ReadInPieces(path, [&](std::string_view piece) {
     // The shell would run the bytes after the announced ones.
     if (piece.size() > left) return absl::AbortedError(path + " has changed during the upload");

@@ -2,6 +2,7 @@
 
 // A shell of root on another machine, through the system's ssh, that runs the functions of
 // remote.sh. All requests and files go through its input, so none is an argument of ssh or sudo.
+// session.sh is the other end.
 //
 // After Unavailable or DeadlineExceeded, every later call fails in the same way.
 //
@@ -9,15 +10,19 @@
 
 #include <sys/types.h>
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/synchronization/mutex.h"
+#include "absl/synchronization/notification.h"
 #include "absl/time/time.h"
 #include "server/base/clock.h"
 #include "server/base/disk/descriptor.h"
@@ -39,6 +44,8 @@ class RemoteShell {
   // Like Call, for a function that changes nothing. If it hangs, it does not keep the lock.
   absl::StatusOr<std::string> Look(std::vector<std::string> words, absl::Duration timeout);
   // Keeps other runs off the machine. FailedPrecondition: one has held it for all of `wait`.
+  // A thread then sends heartbeats. If none arrives for `timeout`, or for a minute, the machine
+  // ends the shell and the lock, so every later call fails.
   absl::Status Lock(absl::Duration wait);
   // These two require the lock. The machine deletes the files when the shell ends.
   absl::Status PutIntoFolder(const std::string& name, std::string_view content);
@@ -48,6 +55,7 @@ class RemoteShell {
 
  private:
   absl::Status LogIn();
+  void SendHeartbeats(absl::Duration interval);
   absl::StatusOr<std::string> Request(const std::vector<std::string>& words,
                                       absl::Duration timeout);
   // Sends `bytes`, and then reads until `is_done`.
@@ -63,6 +71,11 @@ class RemoteShell {
   std::string mark_;
   std::string received_;
   absl::Status status_;
+  // Held while a request or a file is being sent: a heartbeat would become a part of it.
+  absl::Mutex sending_;
+  absl::Notification closing_;
+  std::atomic<bool> has_failed_ = false;  // it ends the heartbeats
+  std::thread heartbeats_;
 };
 
 // A program's output from its "Error: " on, or else its last few lines, as one line for a message.

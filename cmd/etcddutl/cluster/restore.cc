@@ -1,12 +1,11 @@
-// `cluster restore`: runs `etcddutl restore` on all machines, with one state.
-//
-// Before the first member stops, every machine gets a record of the choice. A repeated command
-// finds it, and goes on with that state. A machine adds a line when it has the restored data. The
-// members start when all have, and the records go when all members serve.
+// `cluster restore`: reads, takes the planner's next step, and reads again.
 
 #include <algorithm>
 #include <cstdint>
+#include <filesystem>
+#include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,11 +14,13 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_split.h"
-#include "absl/strings/strip.h"
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/fleet.h"
+#include "cmd/etcddutl/cluster/last_seen.h"
 #include "cmd/etcddutl/cluster/plan.h"
+#include "cmd/etcddutl/cluster/restore_plan.h"
+#include "cmd/etcddutl/cluster/restore_record.h"
+#include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/terminal.h"
@@ -32,284 +33,485 @@ namespace etcdd::utl::cluster {
 namespace {
 
 constexpr char kSnapshotName[] = "snapshot.db";
-// A restore takes as long as the database is large, so it gets so many times --timeout.
-constexpr int kRestoreTimeouts = 30;
+// A build takes as long as the database is large, so it gets so many times --timeout.
+constexpr int kBuildTimeouts = 30;
+constexpr int kInstallTimeouts = 3;
+// The second build has the bump of another machine.
+constexpr int kBuildsMax = 2;
+constexpr const char* kFilesToStart[] = {
+    "ETCD_CERT_FILE",       "ETCD_KEY_FILE",        "ETCD_TRUSTED_CA_FILE",
+    "ETCD_PEER_CERT_FILE",  "ETCD_PEER_KEY_FILE",   "ETCD_PEER_TRUSTED_CA_FILE",
+    "ETCD_CLIENT_CRL_FILE", "ETCD_BACKUP_KEY_FILE", "ETCD_PEER_TLS_SECRET_FILE"};
 
 using Words = std::vector<std::string>;
 
-struct Choice {
-  std::string id;       // tells two restores of the same request apart
-  std::string request;  // what the operator has typed
-  std::string state;    // for people
-  Words flags;          // with these, every restore has the same result
+// The request for a function of restore.sh that needs the member's directories.
+Words WithData(const Host& host, Words words) {
+  words.insert(words.begin(), {"with_data", host.probe.Setting("ETCD_DATA_DIR"),
+                               host.probe.Setting("ETCD_WAL_DIR")});
+  return words;
+}
 
-  std::string Text() const {
-    return absl::StrCat(id, "\n", request, "\n", state, "\n", absl::StrJoin(flags, " "), "\n");
-  }
-};
+RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe) {
+  RestoreMachine described;
+  described.name = m.name;
+  described.fault = m.fault;
+  described.is_removed = m.is_removed;
+  described.is_standby = m.is_standby;
+  described.is_installed = m.is_installed && probe.Has("version") &&
+                           !probe.Has("unfinished-package") &&
+                           (m.has_data || probe.Has(".started.env"));
+  described.has_settings = m.is_installed;
+  described.has_edited_settings =
+      probe.Has(init::kStartedCopy) && InstalledVariables(probe.FileText(init::kStartedCopy)) !=
+                                           InstalledVariables(probe.FileText("settings"));
+  described.lacks_program = m.lacks_program;
+  described.has_data = m.has_data;
+  described.runs = m.service >= Service::kStarting;
+  described.has_leader = m.has_leader;
+  described.is_settled = m.IsSettled();
+  return described;
+}
 
-// What a restore prints as JSON.
-struct Trial {
-  int64_t revision = 0;
-  int64_t raised_to = 0;
-  std::string time;   // empty for a snapshot file
-  Words state_flags;  // likewise
-  Words warnings;
-};
+// Only the text tells the cause, since it may come from the etcddutl of an earlier release.
+bool LacksSpace(const absl::Status& built) {
+  const std::string cause = LastLines(std::string(built.message()));
+  return absl::StrContains(cause, "not enough disk space") ||
+         absl::StrContains(cause, "No space left");
+}
 
-absl::StatusOr<Trial> ParseTrial(const std::string& output) {
-  for (const absl::string_view line : absl::StrSplit(output, '\n')) {
-    nlohmann::json json = base::ParseJson({line.data(), line.size()});
-    if (!json.is_object() || !json["revision"].is_number() || !json["warnings"].is_array())
-      continue;
-    Trial trial;
-    trial.revision = json["revision"].get<int64_t>();
-    if (json["raisedTo"].is_number()) trial.raised_to = json["raisedTo"].get<int64_t>();
-    if (json["timeline"].is_string() && json["logIndex"].is_number() && json["time"].is_string()) {
-      trial.time = json["time"].get<std::string>();
-      trial.state_flags = {"--timeline=" + json["timeline"].get<std::string>(),
-                           absl::StrCat("--log-index=", json["logIndex"].get<uint64_t>())};
-    }
-    for (const nlohmann::json& each : json["warnings"]) {
-      if (each.is_string()) trial.warnings.push_back(each.get<std::string>());
-    }
-    return trial;
-  }
-  return absl::InternalError("`etcddutl restore` has printed no result\n" + output);
+bool LacksMemory(const absl::Status& built) {
+  return absl::StrContains(LastLines(std::string(built.message())), "not enough memory");
 }
 
 class Restorer {
  public:
-  Restorer(const Options& options, RestoreTarget target)
+  Restorer(const Options& options, RestoreTarget target, RestoreRun run, std::string package,
+           const std::string& package_hash)
       : options_(options),
         target_(std::move(target)),
-        is_file_(!target_.backup.empty() && !absl::StrContains(target_.backup, "://")),
-        fleet_(options, /*locks=*/true) {}
+        package_(std::move(package)),
+        package_hash_(package_hash),
+        run_(std::move(run)),
+        fleet_(options, /*locks=*/true, package_hash) {}
 
   absl::Status Run() {
-    std::string source = target_.backup;
-    if (is_file_) {
-      ETCDD_ASSIGN_OR_RETURN(source, HashOfFile(target_.backup));
-    }
-    const std::string request = ForTerminal(absl::StrCat(
-        source, " ", absl::StrJoin(target_.state_flags, " "), " ", target_.revision_flag));
-    ETCDD_ASSIGN_OR_RETURN(reading_, fleet_.Read());
-    ETCDD_RETURN_IF_ERROR(CheckMachines());
-    const bool resumes = FindChoice(request);
-    if (is_file_) {
-      Say("Copy " + ForTerminal(target_.backup) + " to the machines");
-      ETCDD_RETURN_IF_ERROR(OnEach(pending_, [this](const Host& host) {
-        return host.shell->Upload(kSnapshotName, target_.backup);
-      }));
-    }
-    if (!resumes) ETCDD_RETURN_IF_ERROR(Choose(request));
-    ETCDD_RETURN_IF_ERROR(ShowAndConfirm(Steps(resumes), options_));
-    if (options_.is_dry_run) {
-      Say("Dry run: nothing was changed");
-      return absl::OkStatus();
-    }
-    const absl::Status done = Replace();
-    if (done.ok()) return absl::OkStatus();
-    return absl::Status(done.code(), absl::StrCat(done.message(), "\nThe restore has not ended. ",
-                                                  "Fix the cause, and repeat the same command"));
+    absl::Status done = TakeSteps();
+    const bool has_record = std::ranges::any_of(facts_.machines, &RestoreMachine::HasRecord) ||
+                            !run_.adopted_id.empty();
+    if (done.ok() || !has_record || has_ended_ || run_.taken.empty()) return done;
+    const bool has_way_back =
+        !run_.aborts && std::ranges::none_of(facts_.machines, &RestoreMachine::has_served);
+    return absl::Status(
+        done.code(),
+        absl::StrCat(
+            done.message(),
+            "\nThe restore has not ended. Fix the cause, and repeat the same command",
+            has_way_back ? ". `etcddutl cluster restore --abort` returns to the old data" : ""));
   }
 
  private:
-  using Hosts = std::vector<const Host*>;
+  using enum RestoreAction;
+  using Failures = std::map<size_t, absl::Status>;  // by the position in hosts_
+  using Work = absl::FunctionRef<absl::Status(size_t)>;
 
-  absl::Status CheckMachines() {
+  absl::Status TakeSteps() {
+    while (true) {
+      ETCDD_RETURN_IF_ERROR(Read());
+      const RestoreStep step = NextRestoreStep(facts_, run_);
+      if (step.action == kRefuse) return absl::FailedPreconditionError(step.text);
+      if (step.action == kDone) {
+        Say(step.text);
+        return absl::OkStatus();
+      }
+      // A build that has no lasting effect comes first, so that the plan can name the state.
+      const bool needs_approval = step.action != kWait && step.action != kBuild;
+      if ((needs_approval || (options_.is_dry_run && step.adopts_choice)) &&
+          !approved_.contains(step.action)) {
+        ETCDD_RETURN_IF_ERROR(Approve(step));
+        if (options_.is_dry_run) return absl::OkStatus();
+        if (!options_.yes) continue;  // the answer has taken time
+      }
+      ETCDD_RETURN_IF_ERROR(Take(step));
+      if (step.EndsRun()) return Finish(step);
+    }
+  }
+
+  absl::Status Read() {
+    ETCDD_ASSIGN_OR_RETURN(reading_, fleet_.Read());
     if (const auto objection = FindObjection(reading_.facts)) {
       return absl::FailedPreconditionError(*objection);
     }
+    const std::string members_flag = "--initial-cluster=" + reading_.desired.initial_cluster;
+    if (run_.members_flag.empty()) run_.members_flag = members_flag;
+    if (run_.members_flag != members_flag) {
+      return absl::AbortedError("the directory's members have changed during the restore");
+    }
+    RestoreFacts facts{
+        {}, reading_.facts.has_quorum, reading_.facts.cluster_fault, reading_.revision};
+    facts.used_revision = std::max(reading_.revision, revision_on_disks_);
+    facts.bump_min = replay::ChooseRevision({.running = facts.used_revision}).value_or(0);
+    hosts_.clear();
     for (size_t i = 0; i < reading_.hosts.size(); ++i) {
       const Machine& m = reading_.facts.machines[i];
-      if (m.is_removed ? m.role != Role::kNone : m.IsReached() && !m.is_installed) {
-        return absl::FailedPreconditionError(
-            absl::StrCat(m.name, m.is_removed ? " is not removed yet" : " is not installed",
-                         ". Run `etcddutl cluster apply` first, even if it ends without a quorum"));
+      if (m.is_removed && m.role != Role::kNone && !run_.aborts) {
+        return absl::FailedPreconditionError(absl::StrCat(
+            m.name,
+            " is not removed yet. Run `etcddutl cluster apply` first, or stop the members"));
       }
-      if (m.is_removed && m.is_installed) removed_.push_back(&reading_.hosts[i]);
-      if (m.is_removed) continue;
-      if (!m.IsReached()) {
-        return absl::UnavailableError(absl::StrCat("cannot reach ", m.name, ": ", m.fault,
-                                                   ". A restore needs every member's machine"));
-      }
-      all_.push_back(&reading_.hosts[i]);
+      if (m.is_removed && !m.is_installed) continue;
+      hosts_.push_back(&reading_.hosts[i]);
+      facts.machines.push_back(RestoreMachineOf(m, reading_.hosts[i].probe));
     }
+    InParallel(hosts_.size(), [&](size_t i) { ReadRecord(*hosts_[i], facts.machines[i]); });
+    facts_ = std::move(facts);
     return absl::OkStatus();
   }
 
-  // Takes the choice of an interrupted run, if all records agree and are for this request.
-  bool FindChoice(const std::string& request) {
-    std::string common;
-    Hosts unrestored;
-    bool is_any_restored = false;
-    pending_ = all_;
-    for (const Host* host : all_) {
-      const std::string record = host->probe.FileText(".restore");
-      if (record.empty()) continue;
-      const std::string text(absl::StripSuffix(record, kRestoredLine));
-      if (!common.empty() && text != common) return false;
-      common = text;
-      is_any_restored |= text != record;
-      if (text == record) unrestored.push_back(host);
+  void ReadRecord(const Host& host, RestoreMachine& m) const {
+    if (!m.fault.empty()) return;
+    const auto output = host.shell->Look(WithData(host, {"restore_facts"}), fleet_.short_timeout());
+    if (!output.ok()) {
+      m.fault = "its shell has failed: " + LastLines(std::string(output.status().message()));
+      return;
     }
-    const Words lines = absl::StrSplit(common, '\n');
-    if (lines.size() != 5 || lines[1] != request) return false;
-    choice_ = {lines[0], lines[1], lines[2], absl::StrSplit(lines[3], ' ')};
-    // All had a record before the first was restored. So one that has none has finished.
-    if (is_any_restored) pending_ = unrestored;
-    return true;
+    DescribeRestore(host.probe, Probe(*output), m);
+    if (const auto copy = copies_.find(host.shell); copy != copies_.end()) m.copy = copy->second;
+    if (const auto fault = faults_.find(host.shell); fault != faults_.end()) {
+      m.has_failed_step = true;
+      m.fault = fault->second;
+    }
   }
 
-  absl::StatusOr<Trial> RunRestore(const Host& host, Words flags, const char* mode) const {
-    flags.insert(flags.begin(), {"restore", mode});
-    if (!target_.backup.empty()) flags.push_back(is_file_ ? kSnapshotName : target_.backup);
-    if (target_.skips_hash_check) flags.emplace_back("--skip-hash-check");
-    ETCDD_ASSIGN_OR_RETURN(const std::string output,
-                           host.shell->Call(flags, kRestoreTimeouts * options_.timeout));
-    return ParseTrial(output);
+  absl::Status Approve(const RestoreStep& next) {
+    Words texts;
+    const bool is_new = next.choice.id == run_.new_id;
+    if (!next.choice.id.empty() && !is_new) {
+      texts.push_back("Finish the interrupted restore of " + next.choice.state);
+    }
+    const std::vector<RestoreStep> plan = PlanRestore(facts_, run_);
+    for (const RestoreStep& step : plan) {
+      approved_.insert(step.action);
+      if (step.action == kFinish) approved_.insert(kFinishStale);
+      if (step.action == kDone || step.action == kWait) continue;
+      texts.push_back((step.action == kRefuse ? "Stop there: " : "") + step.text);
+    }
+    if (plan.back().action == kBuild) texts.emplace_back("Show the rest of the plan");
+    ETCDD_RETURN_IF_ERROR(ShowAndConfirm(texts, options_));
+    progress_at_ = clock_->Monotonic();
+    if (!options_.is_dry_run) return absl::OkStatus();
+    if (plan.back().action == kRefuse) return absl::FailedPreconditionError(plan.back().text);
+    Say("Dry run: nothing was changed");
+    return absl::OkStatus();
   }
 
-  absl::Status Choose(const std::string& request) {
-    Words common = {"--initial-cluster=" + reading_.desired.initial_cluster};
-    if (!target_.revision_flag.empty()) common.push_back(target_.revision_flag);
-    std::vector<Trial> trials(all_.size());
-    Words state_flags = target_.state_flags;
-    const auto try_on = [&](const Host& host) -> absl::Status {
-      Words flags = common;
-      flags.insert(flags.end(), state_flags.begin(), state_flags.end());
-      Trial& trial = trials[static_cast<size_t>(std::ranges::find(all_, &host) - all_.begin())];
-      ETCDD_ASSIGN_OR_RETURN(trial, RunRestore(host, flags, "--dry-run"));
-      if (trial.revision == trials[0].revision) return absl::OkStatus();
-      return absl::FailedPreconditionError("its archive has another state than that of " +
-                                           all_[0]->desired.name);
-    };
-    Say("Try the restore on each machine");
-    ETCDD_RETURN_IF_ERROR(OnEach({all_[0]}, try_on));
-    state_flags = trials[0].state_flags;
-    ETCDD_RETURN_IF_ERROR(OnEach({all_.begin() + 1, all_.end()}, try_on));
-    // The other machine's etcddutl may be of an earlier release, and its JSON has only the texts.
-    for (const std::string& warning : trials[0].warnings) {
-      if (reading_.revision != 0 && absl::StrContains(warning, "give a higher --raise-to"))
+  absl::Status Take(const RestoreStep& step) {
+    if (step.action == kWait) return Wait(step);
+    for (const size_t i : step.machines) {
+      // So a run always ends.
+      if (++taken_[{step.action, hosts_[i]->shell}] <= (step.action == kBuild ? kBuildsMax : 1)) {
         continue;
-      // That one is for those who start the members by hand. Replace ends with its counterpart.
-      if (!absl::StrContains(warning, "new --backup-url")) Say("Warning: " + ForTerminal(warning));
+      }
+      return fleet_.Failure(*hosts_[i], "this step has had no lasting effect: " + step.text);
     }
-
-    int64_t raise_to = std::ranges::max(trials, {}, &Trial::raised_to).raised_to;
-    if (target_.revision_flag.empty()) {
-      ETCDD_ASSIGN_OR_RETURN(const int64_t above_running,
-                             replay::ChooseRevision({.running = reading_.revision}));
-      raise_to = std::max(raise_to, above_running);
-      common.push_back(absl::StrCat("--raise-to=", raise_to));
-    }
-    common.insert(common.end(), state_flags.begin(), state_flags.end());
-    ETCDD_ASSIGN_OR_RETURN(const std::string id, init::RandomHex(8));
-    const std::string state =
-        absl::StrCat("revision ", trials[0].revision, " of ",
-                     ForTerminal(is_file_ ? target_.backup : trials[0].time),
-                     raise_to == 0 ? ", with its history" : absl::StrCat(", bumped to ", raise_to));
-    choice_ = {id, request, state, common};
+    ETCDD_RETURN_IF_ERROR(fleet_.CheckLocks(reading_));
+    run_.Note(step);
+    ETCDD_RETURN_IF_ERROR(Change(step));
+    progress_at_ = clock_->Monotonic();
     return absl::OkStatus();
   }
 
-  Words Steps(bool resumes) const {
-    const auto names = [](const Hosts& hosts) {
-      return absl::StrJoin(
-          hosts, ", ", [](std::string* out, const Host* host) { out->append(host->desired.name); });
+  absl::Status Change(const RestoreStep& step) {
+    const auto call = [&](const std::string& progress, const char* function) {
+      if (!progress.empty()) Say(ForTerminal(progress));
+      const Failures failures = Try(step.machines, [&](size_t i) { return Call(i, {function}); });
+      if (!run_.aborts) return Named(failures);
+      // The other machines can still return to their old data.
+      for (const auto& [i, failed] : failures) {
+        const std::string cause = LastLines(std::string(failed.message()));
+        faults_[hosts_[i]->shell] = cause.empty() ? "it has printed no cause" : cause;
+        Say(absl::StrCat("Warning: ", Named({{i, failed}}).message()));
+      }
+      return absl::OkStatus();
     };
-    Words steps;
-    if (resumes) steps.push_back("Finish the interrupted restore of " + choice_.state);
-    if (!removed_.empty()) steps.push_back("Stop the removed " + names(removed_));
-    if (!pending_.empty()) {
-      steps.push_back("Stop " + names(pending_) + ". The cluster is unavailable from then on");
-      steps.push_back("Restore " + choice_.state + ". The cluster then lacks all later writes");
-      steps.emplace_back("Move the old data to member.replaced.N");
+    switch (step.action) {
+      case kInstall:
+        Say(step.text);
+        for (const size_t i : step.machines) fleet_.Remember(*hosts_[i], &LastSeen::NoteInstall);
+        return OnEach(step, [this](size_t i) { return Install(i); });
+      case kBuild:
+        return Build(step);
+      case kRecord:
+        return OnEach(step, [&](size_t i) {
+          return Call(i, {"record_restore", step.choice.id,
+                          RestoreRecordText(step.choice, RanBeforeRestore(facts_.machines[i]))});
+        });
+      case kStop:
+        return call("Stop the members", "stop_for_restore");
+      case kSwitch:
+        return call("Restore " + step.choice.state, "switch_data");
+      case kStart:
+        return call("Start the members", "start_restored");
+      case kStopRestored:
+        return call(step.text, "stop_restored");
+      case kSwitchBack:
+        return call(step.text, "switch_back");
+      case kDiscard:
+        return call(step.text, "discard_copy");
+      case kStartOld:
+        return call(step.text, "start_member");
+      case kGiveUp:
+        return call(step.text, "give_up_restore");
+      case kForget:
+        return call(step.text, "forget_restore");
+      case kFinish:
+      case kFinishStale:
+        return call("", "forget_restore");
+      case kDone:
+      case kRefuse:
+      case kWait:
+        break;
     }
-    steps.push_back("Start " + names(all_));
-    return steps;
+    return absl::OkStatus();
   }
 
-  absl::Status Replace() {
-    const auto call = [this](const Hosts& hosts, const Words& words) {
-      return OnEach(hosts, [&](const Host& host) {
-        return host.shell->Call(words, options_.timeout).status();
-      });
+  absl::Status Wait(const RestoreStep& step) {
+    if (step.adopts_choice) run_.Note(step);
+    if (clock_->Monotonic() < progress_at_ + options_.timeout) {
+      Fleet::Pause();
+      return absl::OkStatus();
+    }
+    if (!step.machines.empty()) {
+      return fleet_.Failure(*hosts_[step.machines[0]], "it does not serve");
+    }
+    return absl::UnavailableError(
+        run_.aborts
+            ? "the members run on their old data, but have no quorum. See `etcddutl cluster "
+              "status`"
+            : absl::StrCat("the cluster has a leader, but does not answer this workstation (",
+                           facts_.cluster_fault, "). Check its client port and the folder ",
+                           init::kAdminFolder, ", or stop the members first"));
+  }
+
+  absl::Status Install(size_t i) const {
+    const Host& host = *hosts_[i];
+    // This is the cluster of one that a package has started, or a member that has no data yet.
+    if (facts_.machines[i].runs) ETCDD_RETURN_IF_ERROR(Call(i, {"stop_member"}));
+    for (const auto& [file, content] : host.desired.folder) {
+      ETCDD_RETURN_IF_ERROR(host.shell->PutIntoFolder(file, content));
+    }
+    std::string upload;
+    if (host.probe.NeedsPackage(package_hash_)) {
+      upload = package_.ends_with(".deb") ? "etcdd.deb" : "etcdd.tar.gz";
+      ETCDD_RETURN_IF_ERROR(host.shell->Upload(upload, package_));
+    }
+    const std::string& settings = host.desired.folder.at(init::kMemberSettings);
+    const Words words = {"install_member", upload, package_hash_,
+                         host.probe.ValuesForScript(settings), "ETCDD_START=no"};
+    return host.shell->Call(words, kInstallTimeouts * options_.timeout).status();
+  }
+
+  absl::Status Build(const RestoreStep& step) {
+    const bool is_first = copies_.empty();
+    if (is_first && !options_.is_dry_run) {
+      for (size_t i = 0; i < hosts_.size(); ++i) {
+        const absl::Status begun = Call(i, {"begin_restore"});
+        if (!begun.ok()) return Named({{i, begun}});
+      }
+    }
+    if (is_first && !run_.file.empty()) Say("Copy " + run_.file + " to the machines");
+    if (is_first) Say("Try the restore on each machine, and keep the result beside the old data");
+    std::vector<RestoredCopy> copies(hosts_.size());
+    std::vector<Words> warnings(hosts_.size());
+    std::vector<int64_t> revisions(hosts_.size());
+    const auto build = [&](size_t i) -> absl::Status {
+      if (!facts_.machines[i].copy) revisions[i] = RevisionOnDisk(i);
+      ETCDD_ASSIGN_OR_RETURN(const std::string output, BuildOn(i, step.choice.flags));
+      ETCDD_ASSIGN_OR_RETURN(copies[i], ParseRestoredCopy(output, warnings[i]));
+      return absl::OkStatus();
     };
-    ETCDD_RETURN_IF_ERROR(call(pending_, {"record_restore", choice_.Text()}));
-    Say("Stop the members");
-    ETCDD_RETURN_IF_ERROR(call(removed_, {"stop_member"}));
-    ETCDD_RETURN_IF_ERROR(call(pending_, {"stop_member"}));
-    Say("Restore " + choice_.state);
-    const auto restore = [this](const Host& host) -> absl::Status {
-      ETCDD_RETURN_IF_ERROR(RunRestore(host, choice_.flags, "--yes").status());
-      return host.shell->Call({"record_restore", choice_.Text() + kRestoredLine}, options_.timeout)
-          .status();
-    };
-    ETCDD_RETURN_IF_ERROR(OnEach(pending_, restore));
-    Say("Start the members");
-    ETCDD_RETURN_IF_ERROR(call(all_, {"start_member"}));
-    ETCDD_RETURN_IF_ERROR(AwaitMembers());
-    ETCDD_RETURN_IF_ERROR(call(all_, {"forget_restore"}));
-    Say("The cluster serves " + choice_.state);
-    const std::string& settings = all_[0]->desired.folder.at(init::kMemberSettings);
-    if (is_file_ && absl::StrContains(settings, "\nETCD_BACKUP_URL=")) {
+    Failures failures = Try(step.machines, build);
+    // The first machine builds alone. Its data must not be deleted in vain, so the others try too.
+    if (is_first && !step.adopts_choice && failures.contains(0) && LacksSpace(failures.at(0))) {
+      std::vector<size_t> others;
+      for (size_t i = 1; i < hosts_.size(); ++i) {
+        if (!facts_.machines[i].is_removed) others.push_back(i);
+      }
+      failures.merge(Try(others, build));
+    }
+    if (!failures.empty()) return WithWayOn(failures);
+    for (const size_t i : step.machines) copies_[hosts_[i]->shell] = copies[i];
+    revision_on_disks_ = std::max(revision_on_disks_, std::ranges::max(revisions));
+    if (is_first && !step.adopts_choice) PassOn(warnings[0]);
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<std::string> BuildOn(size_t i, const Words& flags) const {
+    const Host& host = *hosts_[i];
+    const RestoreMachine& m = facts_.machines[i];
+    const std::string state = m.runs ? "runs" : "stopped";
+    if (m.runs && !m.copy) {
+      Words check = {"check_start"};
+      for (const char* name : kFilesToStart) {
+        if (!host.probe.Setting(name).empty()) check.push_back(host.probe.Setting(name));
+      }
+      ETCDD_RETURN_IF_ERROR(Call(i, check));
+    }
+    if (!run_.file.empty() && !m.copy) {
+      std::error_code error;  // the upload reports it
+      const uint64_t bytes = std::filesystem::file_size(target_.backup, error);
+      ETCDD_RETURN_IF_ERROR(
+          Call(i, {"check_upload", state, absl::StrCat(error ? 0 : (bytes >> 20) + 1)}));
+      ETCDD_RETURN_IF_ERROR(host.shell->Upload(kSnapshotName, target_.backup));
+    }
+    Words words = {"build_copy", state};
+    words.insert(words.end(), flags.begin(), flags.end());
+    if (!target_.backup.empty())
+      words.push_back(run_.file.empty() ? target_.backup : kSnapshotName);
+    if (target_.skips_hash_check) words.emplace_back("--skip-hash-check");
+    return host.shell->Call(WithData(host, words), kBuildTimeouts * options_.timeout);
+  }
+
+  absl::Status WithWayOn(const Failures& failures) const {
+    Words without_space;
+    Words without_memory;
+    for (const auto& [i, failed] : failures) {
+      if (LacksSpace(failed)) without_space.push_back(facts_.machines[i].name);
+      if (LacksMemory(failed)) without_memory.push_back(facts_.machines[i].name);
+    }
+    std::string text(Named(failures).message());
+    if (!without_memory.empty()) {
+      absl::StrAppend(&text, "\nStop ", absl::StrJoin(without_memory, ", "),
+                      ", and repeat the command");
+    }
+    if (!without_space.empty()) {
+      const std::string names = absl::StrJoin(without_space, ", ");
+      absl::StrAppend(&text, "\nFree some space on ", names,
+                      ", such as an old member.replaced.N, and repeat the command. Or stop ", names,
+                      " first, since a stopped member needs less free space. If two copies still ",
+                      "cannot fit, delete the old data, as \"Too little space\" in ",
+                      "docs/reference/cluster-command.md shows");
+    }
+    return absl::FailedPreconditionError(text);
+  }
+
+  // The build of 1.3.0 does not see the old data. 0: the machine cannot or need not tell.
+  int64_t RevisionOnDisk(size_t i) const {
+    const RestoreMachine& m = facts_.machines[i];
+    if (facts_.has_quorum || m.runs || !m.has_data || m.phase > RestorePhase::kRecorded) return 0;
+    nlohmann::json json = base::ParseJson(
+        hosts_[i]->shell->Look({"old_revision"}, kBuildTimeouts * options_.timeout).value_or(""));
+    return json.is_object() && json["revision"].is_number() ? json["revision"].get<int64_t>() : 0;
+  }
+
+  // The other machine's etcddutl may be of an earlier release, and its JSON has only the texts.
+  void PassOn(const Words& warnings) const {
+    // A build sees the old data only as data that was set aside, so it always doubts the bump.
+    const bool knows_revision = facts_.revision != 0 || revision_on_disks_ > 1 ||
+                                std::ranges::any_of(facts_.machines, &RestoreMachine::is_in_place);
+    for (const std::string& warning : warnings) {
+      if (knows_revision && absl::StrContains(warning, "give a higher --raise-to")) continue;
+      // These are for those who restore by hand. Finish has the counterpart of the first.
+      if (absl::StrContains(warning, "new --backup-url")) continue;
+      if (absl::StrContains(warning, "Restore every member with")) continue;
+      Say("Warning: " + ForTerminal(warning));
+    }
+  }
+
+  absl::Status Finish(const RestoreStep& step) {
+    has_ended_ = true;
+    const std::string state = ForTerminal(step.choice.state);
+    if (step.action == kFinishStale) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the interrupted restore of ", state,
+          " had taken effect, and has ended. The cluster has ",
+          "taken writes since then, and keeps them. To go back once more, repeat the command"));
+    }
+    for (const Machine& m : reading_.facts.machines) {
+      if (!m.is_standby || m.role != Role::kVoter) continue;
+      Say(absl::StrCat("Warning: the backup does not have the standby ", m.name, ", so it votes. ",
+                       "Replace it as docs/membership.md shows"));
+    }
+    Say("The cluster serves " + state);
+    const std::string& settings = hosts_[0]->desired.folder.at(init::kMemberSettings);
+    if (!run_.file.empty() && absl::StrContains(settings, "\nETCD_BACKUP_URL=")) {
       Say("Warning: the archive now holds two clusters, so a restore needs --timeline. Set a new "
           "ETCD_BACKUP_URL in each etcdd.env, and run `etcddutl cluster apply`");
     }
     return absl::OkStatus();
   }
 
-  absl::Status AwaitMembers() {
-    const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
-    const absl::Duration end = clock->Monotonic() + options_.timeout;
-    while (true) {
-      ETCDD_ASSIGN_OR_RETURN(const Reading now, fleet_.Read());
-      const auto late = std::ranges::find_if(
-          now.facts.machines, [](const Machine& m) { return !m.is_removed && !m.IsSettled(); });
-      if (late != now.facts.machines.end()) {
-        if (clock->Monotonic() > end) {
-          return fleet_.Failure(now.HostAt(late->peer_url), "it does not serve");
-        }
-        Fleet::Pause();
-        continue;
-      }
-      for (const Machine& m : now.facts.machines) {
-        if (!m.is_standby || m.role != Role::kVoter) continue;
-        Say(absl::StrCat("Warning: the backup does not have the standby ", m.name,
-                         ", so it votes. ", "Replace it as docs/membership.md shows"));
-      }
-      return absl::OkStatus();
-    }
+  absl::Status Call(size_t i, Words words) const {
+    return hosts_[i]
+        ->shell->Call(WithData(*hosts_[i], std::move(words)), options_.timeout)
+        .status();
   }
 
-  // On all at once. Returns the first failure.
-  absl::Status OnEach(const Hosts& hosts, absl::FunctionRef<absl::Status(const Host&)> work) const {
-    std::vector<absl::Status> results(hosts.size());
-    InParallel(hosts.size(), [&](size_t i) { results[i] = work(*hosts[i]); });
-    for (size_t i = 0; i < hosts.size(); ++i) {
-      if (results[i].ok()) continue;
-      return fleet_.Failure(*hosts[i], LastLines(std::string(results[i].message())));
+  // A line for each machine.
+  absl::Status Named(const Failures& failures) const {
+    if (failures.empty()) return absl::OkStatus();
+    Words lines;
+    for (const auto& [i, failed] : failures) {
+      const DesiredMember& member = hosts_[i]->desired;
+      lines.push_back(absl::StrCat(member.name, " (", member.host,
+                                   "): ", LastLines(std::string(failed.message()))));
     }
-    return absl::OkStatus();
+    return absl::FailedPreconditionError(absl::StrJoin(lines, "\n"));
+  }
+
+  // On all of these machines at once.
+  static Failures Try(const std::vector<size_t>& machines, Work work) {
+    std::vector<absl::Status> results(machines.size());
+    InParallel(results.size(), [&](size_t n) { results[n] = work(machines[n]); });
+    Failures failures;
+    for (size_t n = 0; n < results.size(); ++n) {
+      if (!results[n].ok()) failures[machines[n]] = results[n];
+    }
+    return failures;
+  }
+
+  absl::Status OnEach(const RestoreStep& step, Work work) const {
+    return Named(Try(step.machines, work));
   }
 
   const Options options_;
   const RestoreTarget target_;
-  const bool is_file_;
+  const std::string package_;
+  const std::string package_hash_;
+  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+  RestoreRun run_;
   Fleet fleet_;
   Reading reading_;
-  Hosts all_;      // the members in reading_
-  Hosts pending_;  // those that lack the restored data
-  Hosts removed_;  // they may still run in the old cluster
-  Choice choice_;
+  RestoreFacts facts_;
+  std::vector<const Host*> hosts_;  // in reading_, in the order of facts_.machines
+  std::map<const RemoteShell*, RestoredCopy> copies_;
+  std::set<RestoreAction> approved_;
+  std::map<std::pair<RestoreAction, const RemoteShell*>, int> taken_;
+  absl::Duration progress_at_ = clock_->Monotonic();
+  std::map<const RemoteShell*, std::string> faults_;  // of the failed steps of --abort
+  int64_t revision_on_disks_ = 0;                     // of the stopped members
+  bool has_ended_ = false;
 };
 
 }  // namespace
 
-absl::Status Restore(const Options& options, const RestoreTarget& target) {
-  return Restorer(options, target).Run();
+absl::Status Restore(const Options& options, const RestoreTarget& target,
+                     const std::string& package) {
+  RestoreRun run;
+  run.aborts = target.aborts;
+  ETCDD_ASSIGN_OR_RETURN(run.new_id, init::RandomHex(8));
+  std::string source = target.backup;
+  if (!target.aborts && !target.backup.empty() && !absl::StrContains(target.backup, "://")) {
+    run.file = ForTerminal(target.backup);
+    ETCDD_ASSIGN_OR_RETURN(source, HashOfFile(target.backup));
+  }
+  run.request = ForTerminal(
+      absl::StrCat(source, " ", absl::StrJoin(target.state_flags, " "), " ", target.revision_flag));
+  run.state_flags = target.state_flags;
+  run.revision_flag = target.revision_flag;
+  run.asks_for_latest = target.backup.empty() && target.state_flags.empty();
+  ETCDD_ASSIGN_OR_RETURN(const std::string hash, HashOfPackage(package));
+  return Restorer(options, target, std::move(run), package, hash).Run();
 }
 
 }  // namespace etcdd::utl::cluster

@@ -39,8 +39,15 @@ std::vector<std::string> DifferencesOf(const Machine& m, const Host& host) {
     all.emplace_back(m.service == Service::kStopped ? "is stopped" : "does not serve");
   if (m.is_standby && m.role == Role::kVoter) all.emplace_back("is a standby, but votes");
   if (!m.stale_files.empty()) all.push_back("has another " + m.stale_files);
+  if (m.lacks_revocations) all.emplace_back("has another clients.crl");
+  if (!m.newer_files.empty())
+    all.push_back("has " + m.newer_files + " from another copy of the directory");
+  if (m.is_disabled) all.emplace_back("would not start after a reboot");
+  if (!host.probe.BackupFault().empty()) all.push_back(host.probe.BackupFault());
   if (!m.restart_cause.empty()) all.push_back("must restart for " + m.restart_cause);
   if (m.has_more_revocations) all.emplace_back("has revocations that the directory lacks");
+  if (m.has_more_certificates)
+    all.emplace_back("knows client certificates that the directory lacks");
   if (m.has_copied_secrets) all.emplace_back("has copies of the secrets in a home directory");
   if (host.probe.Has(".restore")) all.emplace_back("has a restore that has not ended");
   return all;
@@ -66,9 +73,10 @@ absl::Status PrintStatus(const Options& options, bool is_json) {
     if (m.is_removed && differences.empty()) continue;
     if (!differences.empty()) problems.push_back(m.name + " differs from the directory");
     const std::string version = host.probe.Value("version");
+    const char* const match = host.probe.HidesBackup() ? "matches; backup not checked" : "matches";
     absl::StrAppendFormat(&text, kMemberRow, m.name, host.desired.host,
                           version.empty() ? "-" : ForTerminal(version), RoleText(m, facts),
-                          differences.empty() ? "matches" : absl::StrJoin(differences, "; "));
+                          differences.empty() ? match : absl::StrJoin(differences, "; "));
     members.push_back(absl::StrCat(
         R"({"name":)", JsonText(m.name), R"(,"address":)", JsonText(host.desired.host),
         R"(,"version":)", version.empty() ? "null" : JsonText(version), R"(,"role":)",
@@ -81,6 +89,7 @@ absl::Status PrintStatus(const Options& options, bool is_json) {
   std::vector<std::string> certificates;
   for (const CertificateState& each : reading.desired.certificates) {
     const char* state = each.is_revoked ? "revoked" : "valid";
+    if (each.has_other_key) problems.push_back(OtherKeyText(each.name));
     if (each.ExpiresSoon(now)) {
       state = each.end < now ? "expired" : "expires soon";
       problems.push_back(

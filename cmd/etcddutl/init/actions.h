@@ -24,6 +24,7 @@ struct Request {
   std::string name;  // of the client to add or revoke, or the member to remove
   std::string step;  // of a rotation: trust, issue or finish
   bool omits_common_name = false;
+  bool prints_values = false;     // VerifyFolder returns ValuesForScript
   std::vector<std::string> only;  // the folders to renew; empty means all
 };
 

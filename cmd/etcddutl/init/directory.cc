@@ -95,6 +95,14 @@ absl::Status CreateFolder(const std::string& path, const Files& files) {
 }
 
 absl::StatusOr<ClusterDirectory> ClusterDirectory::Open(const std::string& path) {
+  absl::Status fault;
+  auto directory = OpenPartly(path, fault);
+  ETCDD_RETURN_IF_ERROR(fault);
+  return directory;
+}
+
+absl::StatusOr<ClusterDirectory> ClusterDirectory::OpenPartly(const std::string& path,
+                                                              absl::Status& fault) {
   base::Descriptor lock(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (lock.get() < 0) return BadInput("cannot open ", path, ": ", std::strerror(errno), kGiveDir);
   // Some network file systems cannot lock a directory. No secret depends on the lock.
@@ -107,11 +115,12 @@ absl::StatusOr<ClusterDirectory> ClusterDirectory::Open(const std::string& path)
   for (const std::string& name : directory.entries_) {
     if (!CheckClientName(name).ok()) continue;
     if (CheckName(name).ok() && directory.Has(base::JoinPath(name, kMemberSettings))) {
-      ETCDD_RETURN_IF_ERROR(directory.ReadMember(name));
+      fault.Update(directory.ReadMember(name));
     } else if (directory.Has(base::JoinPath(name, kClientSettings))) {
       directory.clients_.push_back(name);
     }
   }
+  if (directory.members_.empty() && !fault.ok()) return fault;
   if (directory.members_.empty()) return BadInput(path, " has no member's folder", kGiveDir);
   return directory;
 }

@@ -167,12 +167,11 @@ void AddInitCommands(CLI::App& app, std::function<absl::Status()>& run) {
                     "Rebuild a lost directory from copies of the members' files"),
                 *request);
 
-  add(top, "verify", init::VerifyFolder,
-      "Check a member's folder on its machine, as install.sh does")
-      .get_option("--dir")
-      ->description("The member's folder")
-      ->default_str("")
-      ->required();
+  CLI::App& verify = add(top, "verify", init::VerifyFolder,
+                         "Check a member's folder on its machine, as install.sh does");
+  verify.add_flag("--values", request->prints_values,
+                  "Check only the syntax of the settings, and print those that install.sh needs");
+  verify.get_option("--dir")->description("The member's folder")->default_str("")->required();
 
   top.require_subcommand(0, 1);
   top.callback([&top, &run, request, actions] {

@@ -10,6 +10,7 @@
 #   ETCDD_WAIT_SECONDS=N       how long a member may take to serve again
 #   ETCDD_ALLOW_DOWNTIME=yes   restart a voter that the quorum needs because another one is down
 #   ETCDD_START=yes            also start a member that was stopped
+#   ETCDD_START=no             leave a member that does not run stopped and disabled, even a new one
 #   ETCDD_NO_RESTART=yes       install only the files that a running member reloads
 set -eu
 
@@ -40,10 +41,25 @@ else
   same() { [ -e "$1" ] && [ -e "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
 fi
 
-# setting VARIABLE [FILE]
+# etcddutl reads the settings files: that of `cluster apply`, or else this machine's.
+read_values() {
+  values=${ETCDD_VALUES-}
+  if [ -z "$values" ] && etcddutl init verify --help 2>/dev/null | grep -q -e --values; then
+    values=$(etcddutl init verify --values --dir "$folder")
+  fi
+  [ -n "$values" ] || check_lines
+}
+
+# setting VARIABLE [FILE]. A machine that has no etcddutl yet, or one of 1.4.0 or earlier, gets the
+# value only from a line of the form that init writes.
 setting() {
-  sed -n "s/[[:space:]]*\$//; s/^$1=//p" "${2-$folder/etcdd.env}" |
-    sed -n "s/^['\"]\(.*\)['\"]\$/\1/; \$p"
+  file_of_value=${2-$folder/etcdd.env}
+  if [ -n "$values" ]; then
+    printf '%s\n' "$values" | sed -n "s/^${file_of_value##*/} $1 //p"
+  else
+    sed -n "s/[[:space:]]*\$//; s/^$1=//p" "$file_of_value" |
+      sed -n "s/^['\"]\(.*\)['\"]\$/\1/; \$p"
+  fi
 }
 
 # The package's own file has only comments.
@@ -61,7 +77,7 @@ check_folder() {
   done
 }
 
-# verify_folder finds more, but the machine may not have that command yet.
+# For a machine without etcddutl's reader. verify_folder finds more.
 check_lines() {
   value="(\"[^\"\\]*\"|'[^']*'|[^\"'[:space:]].*)?"
   line=$(grep -anE -m 1 "^\s*(export\s|\w+\s*=$value\s+#)" "$folder/etcdd.env") || return 0
@@ -73,14 +89,17 @@ check_lines() {
 verify_folder() {
   # After a rollback to 1.3.0, the member ignores this setting of init, but etcddutl refuses it.
   ignored=ETCD_AUTO_COMPACTION_MIN_RETENTION
+  needless="unrecognized.*: $ignored\\."
+  # 1.4.0 refuses every comment that ends in a backslash. A later reader has checked those.
+  [ -z "$values" ] || needless="$needless|ends in a backslash"
   if ! etcddutl init --help 2>/dev/null | grep -q '^ *verify '; then
     echo "Note: the TLS files are not checked, because that needs an etcddutl newer than 1.2.0."
-  elif etcddutl init verify --dir "$folder" 2>&1 | grep -q "unrecognized.*: $ignored\."; then
+  elif etcddutl init verify --dir "$folder" 2>&1 | grep -qE "$needless"; then
     (
       shortened=$(mktemp -d /etc/etcdd/.verify-XXXXXX) || exit # it has the secrets
       trap 'rm -rf "$shortened"' EXIT
       cp -a -- "$folder/." "$shortened/member" &&
-        sed -i "/^$ignored=/d" "$shortened/member/etcdd.env" &&
+        sed -i "/^$ignored=/d; /^[[:space:]]*[#;]/d" "$shortened/member/etcdd.env" &&
         etcddutl init verify --dir "$shortened/member"
     )
   else
@@ -125,12 +144,15 @@ check_nothing_is_lost() {
   fi
 }
 
+# An editor may have added a byte order mark or carriage returns.
+changes_in() { [ ! -e "$1" ] || tr -d '\357\273\277\r' <"$1" | grep . || true; }
+
 check_folder_is_not_older() {
   log=/etc/etcdd/membership.log
-  [ ! -e $log ] ||
-    [ "$(head -c "$(wc -c <$log)" "$folder/membership.log" 2>/dev/null)" = "$(cat $log)" ] ||
-    fail "$log has a membership change that this folder lacks. Install the folder of the" \
-      "newest copy of the directory."
+  [ -e $log ] || return 0
+  case $(changes_in "$folder/membership.log") in "$(changes_in $log)"*) return ;; esac
+  fail "$log has a membership change that this folder lacks. Install the folder of the" \
+    "newest copy of the directory. If this is it, put that file's lines back into its copy."
 }
 
 check_no_etcd_runs() {
@@ -176,8 +198,10 @@ create_backup_directory() {
     install -d -m 700 -o etcdd -g etcdd -- "$backup" || true
 }
 
+can_write() { setpriv --reuid etcdd --regid etcdd --init-groups test -w "$1"; }
+
 check_backup_directory() {
-  setpriv --reuid etcdd --regid etcdd --init-groups test -w "$backup" ||
+  can_write "$backup" ||
     fail "the user etcdd (ID $(id -u etcdd)) cannot write to $backup. Mount the share," \
       "and create that directory with this owner. The ID must be the same on all machines."
 }
@@ -238,15 +262,30 @@ install_tarball() {
 
 # With --force-confold, dpkg keeps the settings and asks no question. After a rollback, dpkg's
 # record has the wrong version, so --reinstall is needed.
+install_debian_package() (
+  export ETCDD_DO_NOT_START=yes DEBIAN_FRONTEND=noninteractive LC_ALL=C
+  file=$(realpath -- "$package")
+  set -- apt-get install --yes --reinstall --allow-downgrades --no-remove \
+    -o Dpkg::Options::=--force-confold "$file"
+  output=$("$@" 2>&1) && code=0 || code=$?
+  printf '%s\n' "$output"
+  # After a power cut inside dpkg, apt refuses all work. Only its text tells that cause.
+  case $code:$output in
+    0:*) ;;
+    *'dpkg was interrupted'* | *'needs to be reinstalled'*)
+      dpkg --force-confold --unpack "$file" || true
+      dpkg --force-confold --configure -a || true
+      "$@"
+      ;;
+    *) exit "$code" ;;
+  esac
+)
+
 install_package() {
   case $package in
     '') ;;
     *.tar.gz) install_tarball ;;
-    *)
-      ETCDD_DO_NOT_START=yes DEBIAN_FRONTEND=noninteractive \
-        apt-get install --yes --reinstall --allow-downgrades --no-remove \
-        -o Dpkg::Options::=--force-confold "$(realpath -- "$package")"
-      ;;
+    *) install_debian_package ;;
   esac
 }
 
@@ -327,9 +366,20 @@ check_quorum_stays() {
     "anyway, set ETCDD_ALLOW_DOWNTIME=yes."
 }
 
+last_logged_error() {
+  journalctl -u etcdd -n 50 2>/dev/null | grep -E '"level":"(warn|error|fatal)"' | tail -n 1
+}
+
+# Prints a sentence if the member has logged an error since restart_member.
+quote_error() {
+  last=$(last_logged_error)
+  [ "$last" = "${earlier_error-}" ] || printf %s "${last:+ Its last error: $last}"
+}
+
 # Fails if the member exits. One that was serving must serve again, so that a loop over the machines
 # stops one member at a time.
 restart_member() {
+  earlier_error=$(last_logged_error)
   if $was_serving; then
     timeout --foreground "$wait_seconds" systemctl restart etcdd
   else
@@ -346,12 +396,12 @@ roll_back() {
   [ "$wait_seconds" -ge 60 ] || wait_seconds=60
   ! has_exited || cause="$name exited at its start"
   journalctl -u etcdd -n 10 >&2 2>/dev/null
-  last=$(journalctl -u etcdd -n 50 2>/dev/null | grep -E '"level":"(warn|error|fatal)"' | tail -n 1)
+  quoted=$(quote_error)
   if [ -n "$targets" ]; then
     switch_to earlier
     restart_member && rm -f $new_secrets &&
       fail "$cause. It runs with its earlier files again. Find the cause with" \
-        "\`journalctl -u etcdd\`, and correct the folder.${last:+ Its last error: $last}"
+        "\`journalctl -u etcdd\`, and correct the folder.$quoted"
   fi
   fail "$cause, and it does not serve with its earlier files either. Install no other member" \
     "until it does. See \`systemctl status etcdd\`."
@@ -368,7 +418,7 @@ elif ! $had_service; then
   fail "the service etcdd is not installed. Name the Debian package or the tarball."
 fi
 check_folder
-check_lines
+read_values
 name=$(setting ETCD_NAME)
 check_address
 targets=
@@ -396,7 +446,9 @@ id etcdd >/dev/null 2>&1 || systemd-sysusers --inline 'u etcdd 379 "etcdd" /var/
 if [ -n "$backup" ] &&
   [ "$(setting ETCD_BACKUP_URL $started 2>/dev/null)" != "$(setting ETCD_BACKUP_URL)" ]; then
   create_backup_directory
-  [ -e $started ] || check_backup_directory
+  # A member that moves its archive within a share creates the new directory itself.
+  { [ -e $started ] && [ ! -e "$backup" ] && can_write "$(dirname -- "$backup")"; } ||
+    check_backup_directory
 fi
 
 install -d -m 755 /etc/default
@@ -444,11 +496,14 @@ if has_exited || has_new_program; then restart=true; fi
 
 state=$(systemctl is-active etcdd) || true
 was_serving=false
-if [ ! -e $started ] || ! $had_service; then
+if [ "${ETCDD_START-}" = no ] && [ "$(member_process)" = 0 ]; then
+  systemctl disable --now etcdd # the package has enabled it
+elif [ ! -e $started ] || ! $had_service; then
   [ ! -d /var/lib/etcdd/member ] ||
     echo "Note: /var/lib/etcdd has data. If $name does not join, see: systemctl status etcdd"
   systemctl enable etcdd
-  restart_member || fail "$name exited at its start. Find the cause with: journalctl -u etcdd"
+  restart_member ||
+    fail "$name exited at its start. Find the cause with: journalctl -u etcdd$(echo; quote_error)"
 elif [ "$state" = inactive ] && [ "${ETCDD_START-}" = yes ]; then
   systemctl enable etcdd
   restart_member || roll_back "$name did not start"

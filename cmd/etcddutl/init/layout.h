@@ -30,6 +30,12 @@ inline constexpr char kBackupKey[] = "backup.key";
 inline constexpr char kBackupCredentials[] = "backup.credentials";
 inline constexpr char kMembershipLog[] = "membership.log";
 inline constexpr char kInstallScript[] = "install.sh";
+// What `cluster apply` has last seen on the member's machine. It stays on the workstation.
+inline constexpr char kLastSeen[] = "last-seen.txt";
+
+// A machine's copies of its settings: as installed, and as of the member's last start.
+inline constexpr char kInstalledCopy[] = ".installed.env";
+inline constexpr char kStartedCopy[] = ".started.env";
 
 // A client's folder.
 inline constexpr char kClientSettings[] = "etcdctl.env";

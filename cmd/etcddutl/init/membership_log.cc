@@ -3,20 +3,33 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "server/base/file_system.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/typed_text.h"
 
 namespace etcdd::utl::init {
+
+std::string CanonicalLog(const std::string& saved) {
+  const std::string text = base::WithoutByteOrderMark(saved);
+  std::string log;
+  for (const absl::string_view line :
+       absl::StrSplit(text, absl::ByAnyChar("\r\n"), absl::SkipWhitespace())) {
+    absl::StrAppend(&log, absl::StripAsciiWhitespace(line), "\n");
+  }
+  return log;
+}
 
 absl::StatusOr<std::string> ReadMembershipLog(const ClusterDirectory& directory) {
   std::string longest;
   for (const Member& member : MembersOf(directory.members())) {
     const std::string file = base::JoinPath(member.name, kMembershipLog);
     if (!directory.Has(file)) continue;
-    ETCDD_ASSIGN_OR_RETURN(std::string log, directory.Read(file));
+    ETCDD_ASSIGN_OR_RETURN(const std::string saved, directory.Read(file));
+    std::string log = CanonicalLog(saved);
     if (log.size() > longest.size()) longest = std::move(log);
   }
   return longest;

@@ -18,6 +18,8 @@ struct MembershipChange {
   std::string name;
 };
 
+// The log as init writes it, whatever an editor or git has done to its line ends.
+std::string CanonicalLog(const std::string& saved);
 // The longest copy in the members' folders. A directory of 1.3.0 or earlier has an empty one.
 absl::StatusOr<std::string> ReadMembershipLog(const ClusterDirectory& directory);
 // `log` with this change at its end. A repeated command adds no second line.

@@ -83,12 +83,14 @@ std::string StepsAfterClient(const std::string& dir, const std::string& name) {
 }
 
 std::string StepsAfterRevoke(const std::string& dir, const std::string& name, size_t certificates) {
-  return absl::StrCat("Revoked ", certificates,
-                      certificates == 1 ? " certificate" : " certificates", " of ", name,
-                      ". It keeps its access until every member has the new list.\n",
-                      name == kAdminFolder ? "The next command needs a new key, so first run"
-                                           : "To give it a new key, run",
-                      " `etcddutl init client ", name, "`.\n", ApplyCommand(dir));
+  return absl::StrCat(
+      "Revoked ", certificates, certificates == 1 ? " certificate" : " certificates", " of ", name,
+      ". It keeps its access until every member has the new list.\n",
+      name == kAdminFolder ? "The next command needs a new key, so first run"
+                           : "To give it a new key, run",
+      " `etcddutl init client ", name, "`.\n",
+      "If another copy of the directory has renewed it, also run `apply` with that copy.\n",
+      ApplyCommand(dir));
 }
 
 std::string UnknownCertificates(const std::string& name) {
@@ -101,7 +103,7 @@ std::string UnknownCertificates(const std::string& name) {
 
 std::string StepsAfterRenew(const std::string& dir, const Recipients& to, int days) {
   return absl::StrCat("Renewed the certificates for ", days, days == 1 ? " day" : " days",
-                      ". The keys have not changed.\n", to.has_members ? ApplyCommand(dir) : "",
+                      ". The keys have not changed.\n", ApplyCommand(dir),
                       HandOut(to, kClientCertificate));
 }
 

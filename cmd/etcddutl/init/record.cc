@@ -6,6 +6,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "server/base/file_system.h"
@@ -165,6 +166,35 @@ bool Record::MayBeRevoked(const Certificate& certificate) const {
          std::ranges::none_of(entries_, [&](const Entry& each) {
            return each.name == kCaFolder && certificate.IsSignedBy(each.certificate);
          });
+}
+
+bool Record::HasUnrevokedKey(const std::string& name) const {
+  return std::ranges::any_of(entries_, [&](const Entry& each) {
+    return each.name == name && each.certificate.is_for_client && !IsKeyRevoked(each.certificate);
+  });
+}
+
+std::string Record::ClientsText() const {
+  std::set<std::string> texts;  // sorted, so that all copies write the same
+  for (const auto& [name, certificate] : entries_) {
+    if (!certificate.is_for_client || name == kCaFolder) continue;
+    texts.insert(absl::StrCat(kEntryStart, name, "\n", certificate.pem));
+  }
+  return absl::StrJoin(texts, "");
+}
+
+bool Record::AddClients(const std::string& text) {
+  const size_t known = entries_.size();
+  const std::vector<std::string> parts = absl::StrSplit(text, kEntryStart, absl::SkipWhitespace());
+  for (const std::string& part : parts) {
+    const std::string name = part.substr(0, part.find('\n'));
+    const auto certificate = CertificateFromPem(part);
+    if (certificate.ok() && certificate->is_for_client && CheckClientName(name).ok()) {
+      Add(name, *certificate);
+    }
+  }
+  RevokeSerials({});
+  return entries_.size() > known;
 }
 
 std::string Record::Text() const {

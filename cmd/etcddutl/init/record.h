@@ -41,6 +41,15 @@ class Record {
   // A directory of release 1.2.0 has no revocation list until its first revocation.
   bool has_list() const { return has_list_; }
 
+  // Whether that folder or user has a client certificate whose key is not revoked.
+  bool HasUnrevokedKey(const std::string& name) const;
+
+  // The machines keep the client certificates, so that every copy of the directory can revoke them.
+  std::string ClientsText() const;
+  // Adds the entries of another copy's ClientsText, and returns whether one was new. It revokes
+  // those whose key is revoked.
+  bool AddClients(const std::string& text);
+
   std::string Text() const;
   // Writes the record, and gives each member's folder the revocation list. Call it before a new
   // certificate reaches its folder, so that none is in use without an entry.

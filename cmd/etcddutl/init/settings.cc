@@ -170,6 +170,8 @@ const char* FaultOfAssignment(const std::string& text) {
   return nullptr;
 }
 
+}  // namespace
+
 // The error shows only the line's first words, because the value may be a secret.
 absl::Status CheckLines(const std::string& text) {
   const std::vector<std::string> lines = absl::StrSplit(base::WithoutByteOrderMark(text), '\n');
@@ -192,7 +194,30 @@ absl::Status CheckLines(const std::string& text) {
   return absl::OkStatus();
 }
 
-}  // namespace
+std::string ValuesForScript(const std::string& of_folder, const std::string& installed,
+                            const std::string& started) {
+  std::string lines;
+  for (const auto& [file, text] :
+       {std::pair(kMemberSettings, &of_folder), std::pair(kInstalledCopy, &installed),
+        std::pair(kStartedCopy, &started)}) {
+    Variables variables = InstalledVariables(*text);
+    for (const char* name : {"ETCD_NAME", "ETCD_LISTEN_CLIENT_URLS", "ETCD_LISTEN_PEER_URLS",
+                             kMetricsUrls, "ETCD_BACKUP_URL"}) {
+      absl::StrAppend(&lines, file, " ", name, " ",
+                      absl::StrReplaceAll(variables[name], {{"\n", " "}}), "\n");
+    }
+  }
+  return lines;
+}
+
+std::string PlainSettingsText(const std::string& text) {
+  std::string lines;
+  for (const auto& [name, value] : InstalledVariables(text)) {
+    if (FaultOfAssignment(name + "=") != nullptr) continue;
+    absl::StrAppend(&lines, Assignment(name, value), "\n");
+  }
+  return lines;
+}
 
 std::string Installed(const char* file) { return absl::StrCat("/etc/etcdd/", file); }
 

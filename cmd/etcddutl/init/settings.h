@@ -57,7 +57,15 @@ std::string EndpointsOf(const std::vector<MemberSettings>& cluster);
 std::string MemberSettingsText(const MemberSettings& settings);
 std::string ClientSettingsText(const std::string& endpoints);
 
-// Refuses what the server's own parser refuses, and lines that systemd would skip or misread.
+// What systemd takes from a member's file, written so that each release reads it.
+std::string PlainSettingsText(const std::string& text);
+// What install.sh needs of these three settings files, as lines `FILE VARIABLE VALUE`.
+std::string ValuesForScript(const std::string& of_folder, const std::string& installed,
+                            const std::string& started);
+
+// Refuses lines that systemd would skip or misread.
+absl::Status CheckLines(const std::string& text);
+// Also refuses what the server's own parser refuses.
 absl::StatusOr<MemberSettings> ParseMemberSettings(const std::string& text);
 // Changes the value of one variable, and keeps all other lines as the operator left them.
 absl::StatusOr<std::string> WithValue(const std::string& text, const std::string& name,

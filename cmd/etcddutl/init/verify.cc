@@ -7,6 +7,7 @@
 
 #include "absl/strings/ascii.h"
 #include "cmd/etcdd/secret_files.h"
+#include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/actions.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
@@ -26,7 +27,6 @@ constexpr char kOutOfStep[] =
     ". Install the newest folder. If this is it, and all clients are ready for it, move "
     "/etc/etcdd/ca.crt away";
 constexpr char kInstalledSettings[] = "/etc/default/etcdd";
-constexpr char kStartedSettings[] = "/etc/etcdd/.started.env";
 constexpr char kCredentialsFile[] = "AWS_SHARED_CREDENTIALS_FILE";
 
 std::string ValueOf(const MemberSettings& settings, const char* name, const char* otherwise = "") {
@@ -128,21 +128,26 @@ absl::Status VerifyRevocations(base::FileSystem& disk, const std::string& folder
 }
 
 // With a bad file the member would serve, so nothing would roll it back. Its uploads would fail.
-absl::Status VerifyCredentials(const std::string& path, const std::string& text,
-                               const std::string& profile) {
+// Without keys it asks for a role, which only the member can try. Returns a warning, or nothing.
+absl::StatusOr<std::string> VerifyCredentials(const std::string& path, const std::string& text,
+                                              const std::string& profile, bool had_keys) {
   const objects::Credentials keys = objects::ParseSharedFile(text, profile);
   if (!keys.access_key.empty() && !keys.secret_key.empty() &&
       std::ranges::all_of(keys.access_key + keys.session_token, absl::ascii_isgraph)) {
-    return absl::OkStatus();
+    return "";
   }
-  return BadInput(path, " has no usable keys for the profile ", ForTerminal(profile),
-                  ". It needs aws_access_key_id and aws_secret_access_key");
+  const std::string fault =
+      absl::StrCat(path, " has no usable keys for the profile ", ForTerminal(profile));
+  const bool uses_role = keys.access_key.empty() && keys.secret_key.empty() && !text.empty();
+  if (uses_role && !had_keys) return "Warning: " + fault + ", so the backup needs a role.\n";
+  return BadInput(fault, ". It needs aws_access_key_id and aws_secret_access_key",
+                  uses_role ? ". To use a role instead, move the installed file away" : "");
 }
 
 // Checks the secrets that the settings use, unless the member has them already. So a fault that it
-// lives with does not prevent a renewal.
-absl::Status VerifySecrets(base::FileSystem& disk, const std::string& folder,
-                           const MemberSettings& from, const MemberSettings& to) {
+// lives with does not prevent a renewal. Returns a warning, or nothing.
+absl::StatusOr<std::string> VerifySecrets(base::FileSystem& disk, const std::string& folder,
+                                          const MemberSettings& from, const MemberSettings& to) {
   const auto is_new = [&](const char* variable, const char* file) {
     const auto text = base::ReadFile(disk, base::JoinPath(folder, file));
     return ValueOf(to, variable) == Installed(file) &&
@@ -169,10 +174,13 @@ absl::Status VerifySecrets(base::FileSystem& disk, const std::string& folder,
   const std::string profile = profile_of(to);
   if (profile.empty() ||
       (profile == profile_of(from) && !is_new(kCredentialsFile, kBackupCredentials))) {
-    return absl::OkStatus();
+    return "";
   }
   const std::string path = base::JoinPath(folder, kBackupCredentials);
-  return VerifyCredentials(path, base::ReadFile(disk, path).value_or(""), profile);
+  const std::string installed = base::ReadFile(disk, Installed(kBackupCredentials)).value_or("");
+  const bool had_keys = !profile_of(from).empty() &&
+                        !objects::ParseSharedFile(installed, profile_of(from)).access_key.empty();
+  return VerifyCredentials(path, base::ReadFile(disk, path).value_or(""), profile, had_keys);
 }
 
 // It is no error, because an older copy may be all that the operator has.
@@ -185,12 +193,23 @@ std::string WarningOfOlderCopy(const std::string& folder) {
          "(docs/security.md).\n";
 }
 
+absl::StatusOr<std::string> ValuesOfMachine(base::FileSystem& disk, const std::string& path,
+                                            const std::string& text) {
+  // The rest of the check is for the program that the script installs.
+  absl::Status read = CheckLines(text);
+  read.Update(ParseEnvironmentFile(text).status());
+  if (!read.ok()) return BadInput(path, ": ", read.message());
+  return ValuesForScript(text, base::ReadFile(disk, Installed(kInstalledCopy)).value_or(""),
+                         base::ReadFile(disk, Installed(kStartedCopy)).value_or(""));
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> VerifyFolder(const Request& request) {
   const auto disk = base::NewPosixFileSystem();
   const std::string path = base::JoinPath(request.dir, kMemberSettings);
   ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(*disk, path));
+  if (request.prints_values) return ValuesOfMachine(*disk, path, text);
   const auto settings = ParseMemberSettings(text);
   if (!settings.ok()) return BadInput(path, ": ", settings.status().message());
   const auto installed =
@@ -202,13 +221,14 @@ absl::StatusOr<std::string> VerifyFolder(const Request& request) {
   }
   // A first install checks the folder when its files are in place already.
   const MemberSettings running =
-      ParseMemberSettings(base::ReadFile(*disk, kStartedSettings).value_or(""))
+      ParseMemberSettings(base::ReadFile(*disk, Installed(kStartedCopy)).value_or(""))
           .value_or(MemberSettings());
-  ETCDD_RETURN_IF_ERROR(VerifySecrets(*disk, request.dir, running, *settings));
+  ETCDD_ASSIGN_OR_RETURN(const std::string warning,
+                         VerifySecrets(*disk, request.dir, running, *settings));
   ETCDD_RETURN_IF_ERROR(VerifyCertificate(*disk, request.dir, settings->member.host));
   ETCDD_RETURN_IF_ERROR(VerifyTrust(request.dir));
   ETCDD_RETURN_IF_ERROR(VerifyRevocations(*disk, request.dir));
-  return WarningOfOlderCopy(request.dir);
+  return warning + WarningOfOlderCopy(request.dir);
 }
 
 }  // namespace etcdd::utl::init

@@ -1,56 +1,18 @@
 #!/usr/bin/env python3
 """`etcddutl cluster` on real members: what it refuses, and how it goes on after a failure."""
 
-import json
 import os
 import re
-import signal
 import unittest
 
-from manual import machine, page, reader
+from manual import cluster_case, machine, page
 
-APPLY = "etcddutl cluster apply --yes"
+APPLY = cluster_case.APPLY
 NEW_SETTING = "sed -i '$a ETCD_QUOTA_BACKEND_BYTES=4294967296' cluster/*/etcdd.env"
 FILES = "sha256sum /etc/default/etcdd /etc/etcdd/* /etc/etcdd/.*.env"
 
 
-class ClusterCommandTest(reader.PageTest):
-    page = "docs/tls-cluster.md"
-
-    def create(self, count=3, options=""):
-        self.desk = self.machine("desk")
-        self.members = [self.machine(f"m{number + 1}") for number in range(count)]
-        names = " ".join(f"{m.name}={m.ip}" for m in self.members)
-        self.desk.do(f"etcddutl init {names} {options}")
-        self.desk.do(f"touch etcdd.deb && {APPLY} --package etcdd.deb && . cluster/admin/*.env")
-        self.desk.do("etcdctl put greeting hello")
-        return self.desk, *self.members
-
-    def processes(self):
-        return [m.servers() for m in self.members]
-
-    def fails(self, command, *causes):
-        code, output = self.desk.run(command)
-        self.assertNotEqual(code, 0, output)
-        for cause in causes:
-            self.assertIn(cause, output)
-        return output
-
-    def status(self):
-        return json.loads(self.desk.run("etcddutl cluster status -w json 2>/dev/null")[1])
-
-    def wrap_ssh(self, line):
-        """Makes ssh run that line of shell first."""
-        self.desk.write("bin/ssh", f'#!/bin/sh\n{line}\nexec /usr/local/bin/ssh "$@"\n', 0o755)
-        self.desk.do("PATH=$PWD/bin:$PATH")
-
-    @staticmethod
-    def wrap_program(m, name, line):
-        """Makes that program of the machine run that line of shell first."""
-        m.do(f"mkdir -p /run/real && cp $(command -v {name}) /run/real")
-        m.write(f"/usr/local/bin/{name}", f'#!/bin/sh\n{line}\nexec /run/real/{name} "$@"\n',
-                0o755)
-
+class ClusterCommandTest(cluster_case.ClusterCase):
     def test_settings(self):
         desk, m1, *_ = self.create()
         before = self.processes()
@@ -102,7 +64,9 @@ class ClusterCommandTest(reader.PageTest):
         m4 = self.machine("m4")
         self.members = [m1, m2, m4]
         desk.do("etcddutl init remove m3 && etcddutl init add m4=10.0.0.4")
-        self.assertIn("removed m3 did not answer", desk.do(APPLY + " --package etcdd.deb"))
+        self.fails(APPLY + " --package etcdd.deb", "the present server.crt", "--overwrite")
+        self.assertIn("removed m3 did not answer",
+                      desk.do(APPLY + " --package etcdd.deb --overwrite"))
         self.assertEqual([(each["name"], each["differences"]) for each in self.status()["members"]],
                          [("m1", []), ("m2", []), ("m4", [])])
 
@@ -122,6 +86,67 @@ class ClusterCommandTest(reader.PageTest):
         self.fails(APPLY + " --allow-downtime", "no quorum", "docs/membership.md")
         self.assertEqual(m1.servers(), before[1][0])
         self.assertFalse(m1.path("m1/peer.secret").exists())
+
+    def test_two_copies_of_the_directory(self):
+        desk, m1, m2 = self.create(2)
+        ask = ("curl -sf --cacert cluster/app/ca.crt --cert cluster/app/client.crt --key "
+               "cluster/app/client.key https://{}:2379/version")
+        desk.do("etcddutl init client app && cp -r cluster old && etcddutl init renew --only app")
+        desk.do(f"{NEW_SETTING} && {APPLY} --allow-downtime && " + ask.format(m2.ip))
+        before = self.processes()
+        # The disk of m1 is full, and every etcddutl refuses the settings that m2 has.
+        self.wrap_program(m1, "sync", "[ -e /run/works ] || { echo No space; exit 1; }")
+        m2.do(r"printf '#\\\nETCD_LOG_LEVEL=info\n' >>/etc/default/etcdd")
+        desk.do("etcddutl init revoke app --dir old")
+        old = APPLY + " --allow-downtime --dir old"
+        self.fails(old, "m1 (10.0.0.1): No space", "(ETCD_QUOTA_BACKEND_BYTES)", "--overwrite")
+        desk.insist("! " + ask.format(m2.ip))
+        self.assertEqual(self.processes(), before)
+        m1.do("touch /run/works")
+        m2.do("cp /etc/etcdd/.started.env /etc/default/etcdd")
+        desk.do(old + " --overwrite")
+        desk.insist("! " + ask.format(m1.ip))
+        self.assertNotIn("QUOTA", m1.do("cat /etc/default/etcdd"))
+
+        desk.do(f"etcddutl init client app --dir old && {old}")
+        self.assertIn("a key that is not revoked", desk.do(APPLY + " --overwrite --allow-downtime"))
+
+    def test_what_would_fail_later_does_not_match(self):
+        self.mount_share()
+        desk, m1 = self.create(1, "--backup-url file:///mnt/backups/etcd")
+        m1.do("systemctl disable etcdd && chmod 600 /etc/etcdd/server.key")
+        self.fails("etcddutl cluster status", "after a reboot", "server.key")
+        self.assertIn("Enable the service of m1 for the next boot (10.0.0.1)", desk.do(APPLY))
+        desk.do("etcddutl cluster status")
+
+        desk.do("cp -r cluster moved && sed -i s,/mnt/backups,/mnt/other, moved/m1/etcdd.env")
+        m1.do("""echo '{"level":"error","msg":"last week"}' >>/run/etcdd.log""")
+        output = self.fails(APPLY + " --allow-downtime --dir moved", "write to /mnt/other/etcd")
+        self.assertNotIn("last week", output)
+        m1.do("chmod 500 /mnt/backups/etcd")
+        for command in APPLY, "etcddutl cluster status":
+            self.fails(command, "cannot write to the directory of its backup")
+
+    def test_a_half_installed_machine(self):
+        desk, _ = self.create(1)
+        m2 = self.machine("m2")
+        install = APPLY + " --allow-downtime --package etcdd.deb"
+        self.wrap_program(m2, "systemctl", '[ "$1" != disable ] || [ -e /run/etcdd.log ] || exit')
+        self.wrap_program(m2, "apt-get",
+                          "[ -e /run/repaired ] || { echo E: dpkg was interrupted; exit 100; }")
+        m2.write("/usr/local/bin/dpkg", "#!/bin/sh\n", 0o755)
+        desk.do("etcddutl init add m2=10.0.0.2")
+        self.fails(install, "(10.0.0.2, ", "the version in etcdd.deb", "dpkg was interrupted")
+        desk.do("etcddutl init remove m2 && sed -i 's/$/\\r/' cluster/m1/membership.log")
+        desk.do(APPLY)
+        m2.do("test ! -e /etc/etcdd")
+
+        desk.do("etcddutl init add m2=10.0.0.2")
+        self.fails(install, "dpkg was interrupted")
+        m2.write("/usr/local/bin/dpkg", '#!/bin/sh\n[ "$3" != -a ] || touch /run/repaired\n', 0o755)
+        desk.do(install)
+        desk.do("rm cluster/*/membership.log")
+        self.fails(APPLY, "membership.log")
 
     def test_a_cluster_of_one_grows_and_shrinks(self):
         desk, m1 = self.create(1)
@@ -246,89 +271,13 @@ class ClusterCommandTest(reader.PageTest):
         m1.insist("etcdctl put greeting hello")
         self.fails(APPLY, "has a member of another cluster")
 
-    def kill_restore_when(self, command, has_come):
-        log = self.desk.start(f"sh -c 'echo $$ >pid; exec {command}'")
-        machine.until("the moment", lambda: has_come(log.read_text()))
-        os.kill(int(self.desk.path("pid").read_text()), signal.SIGKILL)
-        self.desk.do("wait")
-        self.assertNotIn("The cluster serves", log.read_text())
-        return log.read_text()
-
-    def test_a_restore_that_is_killed(self):
-        self.mount_share()
-        os.makedirs("/mnt/etcd")
-        os.chown("/mnt/etcd", 379, 379)
-        desk, m1, m2, _ = self.create(options="--backup-url file:///mnt/etcd")
-        m1.insist("etcddutl backup list --env-file /etc/default/etcdd | grep 'to revision 2'")
-        restore = "etcddutl cluster restore --yes"
-        self.assertIn("nothing was changed", desk.do(restore + " --dry-run"))
-        # m2 takes long to stop. Meanwhile nobody may be restored.
-        m2.do("mv /usr/local/bin/systemctl /run/systemctl")
-        m2.write("/usr/local/bin/systemctl",
-                 '#!/bin/sh\n[ ! -e /run/hold-$1 ] || { touch /run/held; sleep 3; exit 1; }\n'
-                 'exec /run/systemctl "$@"\n', 0o755)
-        outputs = []
-        for verb in "disable", "enable":
-            m2.do(f"rm -f /run/hold-* /run/held && touch /run/hold-{verb}")
-            outputs.append(self.kill_restore_when(restore, lambda _: m2.path("/run/held").exists()))
-            if verb == "disable":
-                self.fails(APPLY, "a restore has not ended")
-                outputs.append(self.kill_restore_when(restore, lambda log: "\nStop the" in log))
-        # The other two serve the restored state, and their archive has a newer timeline.
-        desk.insist("ETCDCTL_ENDPOINTS=10.0.0.1:2379 etcdctl put later kept")
-        m2.do("rm /run/hold-*")
-        outputs.append(desk.do(restore))
-        self.assertEqual(len({re.search(r"revision 2 of \S+ bumped to \d+", each)[0]
-                              for each in outputs}), 1)
-        for m in self.members:
-            self.assert_value(desk, "later", "kept", f"https://{m.ip}:2379")
-        desk.insist("etcddutl cluster status")
-
-    def test_a_machine_is_lost_during_a_restore(self):
-        desk, _, m2, m3 = self.create()
-        desk.do("ETCDCTL_ENDPOINTS=10.0.0.1:2379 etcdctl snapshot save s.db")
-        desk.do("etcdctl put greeting later")
-        restore = "etcddutl cluster restore s.db --yes"
-        # It cannot record that it has the restored data.
-        self.wrap_program(m2, "sync", "[ -e /run/etcdd.pid ] || [ -e /run/works ] || exit")
-        self.fails(restore, "The restore has not ended")
-        m2.do("touch /run/works")
-        self.members[2] = self.replace(m3)
-        self.fails(restore, "m3 is not installed")
-        self.fails(APPLY + " --package etcdd.deb", "a restore has not ended")
-        self.assertEqual(self.processes()[:2], [[], []])
-        self.assertIn("Finish the interrupted restore", desk.do(restore))
-        for m in self.members:
-            self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
-
-    def test_a_snapshot_twice(self):
-        desk, _ = self.create(1)
-        desk.do("etcdctl snapshot save \"it's.db\"")
-        revisions = []
-        for _ in range(2):
-            revisions.append(json.loads(desk.do("etcdctl put greeting later -w json")))
-            self.assertNotIn("Warning", desk.do("etcddutl cluster restore it*.db"))
-            self.assert_value(desk, "greeting", "hello")
-        revisions.append(json.loads(desk.do("etcdctl put greeting later -w json")))
-        first, second, third = (each["header"]["revision"] for each in revisions)
-        self.assertLess(first + 10**9, second)
-        self.assertLess(second + 10**9, third)
-
     def test_real_ssh_and_sudo(self):
         desk, m1 = self.machine("desk"), self.machine("m1")
         self.desk = desk
-        desk.do("ssh-keygen -q -t ed25519 -N '' -f key && touch etcdd.deb")
-        m1.write("/etc/ssh/keys", desk.path("key.pub").read_text())
+        desk.do("touch etcdd.deb")
         m1.write("/etc/sudoers", "Defaults !fqdn\nroot ALL=(ALL) ALL\n", 0o440)
-        m1.write("/etc/pam.d/other", "".join(f"{kind} required pam_permit.so\n"
-                                             for kind in ("auth", "account", "session")))
-        m1.do("echo 'sshd:x:99:99::/:/bin/false\nalice:x:1000:99::/:/bin/sh' >>/etc/passwd && "
-              "mkdir /run/sshd && ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/key && "
-              "/usr/sbin/sshd -f /dev/null -h /etc/ssh/key -o AuthorizedKeysFile=/etc/ssh/keys "
-              "-o StrictModes=no -o SetEnv=PATH=/usr/local/bin:/usr/sbin:/usr/bin -E /run/sshd.txt")
-        desk.write("config", "Host db\nHostName 10.0.0.1\nIdentityFile key\nBatchMode yes\n"
-                             "StrictHostKeyChecking accept-new\nUserKnownHostsFile known\n")
-        self.wrap_ssh('exec /usr/bin/ssh -F config "$@"')
+        m1.do("echo 'alice:x:1000:99::/:/bin/sh' >>/etc/passwd")
+        self.use_real_ssh(m1)
         desk.do("etcddutl init m1=10.0.0.1 --dir 'a $(b)' --set \"NOTE=it's \\`x\\`\"")
         flags = " --dir a\\ * --ssh-user alice --ssh-host m1=db"
         self.fails(APPLY + flags + " --package etcdd.deb", "cannot reach m1", "sudo:")

@@ -272,8 +272,7 @@ class InitTest(unittest.TestCase):
         (self.home / "aws").write_text("[default]\n" + keys)
         self.init("m1=a --backup-url s3://bucket/a --backup-credentials-file aws")
         for name, texts in {"peer.secret": ["", "\n", "# none\n"], "backup.key": ["", "\n" * 65],
-                            "backup.credentials": ["", "[default]\n", "[other]\n" + keys,
-                                                   "[default]\naws_access_key_id=a\n"]}.items():
+                            "backup.credentials": ["", "[default]\naws_access_key_id=a\n"]}.items():
             file = self.dir / "m1" / name
             good = file.read_text()
             for text in texts:
@@ -281,6 +280,16 @@ class InitTest(unittest.TestCase):
                 self.assert_refused("verify --dir cluster/m1", name)
             file.write_text(good)
         self.init("verify --dir cluster/m1")
+        for text in "[default]\nregion=eu-west-1\n", "[other]\n" + keys:
+            (self.dir / "m1/backup.credentials").write_text(text)
+            self.assertIn("needs a role", self.init("verify --dir cluster/m1"))
+
+    def test_the_script_gets_the_values_that_systemd_reads(self):
+        self.init("m1=a")
+        with (self.dir / "m1/etcdd.env").open("a") as file:
+            file.write('#A=1,\\\n# 2\n  ETCD_BACKUP_URL = "file:///mnt/\\\netcd"\r\n')
+        self.assertIn("etcdd.env ETCD_BACKUP_URL file:///mnt/etcd\n",
+                      self.init("verify --values --dir cluster/m1"))
 
     def test_only_a_new_cluster_compacts_early(self):
         name = "ETCD_AUTO_COMPACTION_MIN_RETENTION"

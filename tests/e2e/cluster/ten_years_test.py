@@ -55,7 +55,6 @@ class Credential:
     context: ssl.SSLContext
     ca: int
     last_day: int
-    is_recorded: bool = True
     is_revoked: bool = False
 
 
@@ -242,7 +241,7 @@ class TenYearsTest(reader.PageTest):
         self.assertEqual("rotate the CA" in self.desk.do(f"etcddutl init revoke {name}"),
                          not self.has_old_ca_key)
         for each in own:
-            each.is_revoked |= each.is_recorded
+            each.is_revoked = True
         self.clients.remove(name)
         if name == "admin":
             self.issue(name)
@@ -270,14 +269,13 @@ class TenYearsTest(reader.PageTest):
 
     def lose_directory(self):
         processes = [m.servers() for m in self.members.values()]
-        self.desk.do("rm -r cluster")
+        # The machines then know every client's certificate, so the rebuilt directory learns them.
+        self.desk.do(f"{self.apply()} && rm -r cluster")
         for name in self.members:
             self.follow(self.changed("Rebuild a lost directory", "m1", name)[:3], self.desk)
         self.follow(self.below("Rebuild a lost directory")[3:], self.desk)
         self.assertEqual([m.servers() for m in self.members.values()], processes)
         self.check()
-        for each in self.credentials.values():
-            each.is_recorded = False
         self.trusted.append(self.trusted[-1] + 1)
         self.next_step, self.has_old_ca_key = "issue", False
         for name in self.clients - {"admin"}:

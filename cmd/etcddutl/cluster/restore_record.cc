@@ -1,0 +1,115 @@
+#include "cmd/etcddutl/cluster/restore_record.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "server/base/json.h"
+
+namespace etcdd::utl::cluster {
+namespace {
+
+constexpr char kRanWord[] = " ran";
+// systemd kills a member that takes longer than 90 s to stop.
+constexpr int64_t kStopSecondsMax = 120;
+
+// The number that follows `prefix` in `text`, or 0.
+int64_t NumberAfter(const std::string& prefix, const std::string& text) {
+  const size_t at = text.rfind(prefix);
+  if (at == std::string::npos) return 0;
+  const std::string rest = text.substr(at + prefix.size());
+  int64_t number = 0;
+  return absl::SimpleAtoi(rest.substr(0, rest.find_first_not_of("0123456789")), &number) ? number
+                                                                                         : 0;
+}
+
+void DescribeInPlace(const Probe& stage, RestoreMachine& m) {
+  m.is_in_place = true;
+  m.choice.first_revision = std::max(NumberAfter(", bumped to ", m.choice.state),
+                                     NumberAfter("\nrevision ", "\n" + m.choice.state));
+  if (stage.Has("unfinished")) m.phase = RestorePhase::kSwitching;
+  if (m.was_started || stage.Has("unserved")) m.phase = RestorePhase::kSwitched;
+  if (m.phase != RestorePhase::kRecorded) return;
+  m.ran_before = m.has_data;
+  const auto time = [&stage](const char* key) { return NumberAfter(" ", " " + stage.Value(key)); };
+  if (m.runs || stage.Has("enabled") || time("written") > time("recorded") + kStopSecondsMax) {
+    m.since_stop = SinceStop::kHasRun;
+  }
+}
+
+void DescribeStage(const Probe& stage, RestoreMachine& m) {
+  const std::string phase = stage.Value("phase");
+  m.has_stage = !phase.empty();
+  if (phase == "emptying" || phase == "filling" || phase == "unmarking" ||
+      (phase == "marking" && stage.Has("unfinished"))) {
+    m.phase = RestorePhase::kSwitching;
+  }
+  if (phase == "switched" || (!m.has_stage && m.was_started)) m.phase = RestorePhase::kSwitched;
+  if (stage.Has("unchanged") || stage.Has("changed")) m.since_stop = SinceStop::kNothing;
+  // The switch itself changes the files.
+  if (m.phase != RestorePhase::kRecorded) return;
+  if (stage.Has("changed") || m.runs) m.since_stop = SinceStop::kHasRun;
+}
+
+}  // namespace
+
+std::string RestoreRecordText(const RestoreChoice& choice, bool ran_before) {
+  return absl::StrCat(choice.id, "\n", choice.request, "\n", choice.state, "\n",
+                      absl::StrJoin(choice.flags, " "), "\n", choice.first_revision,
+                      ran_before ? kRanWord : "", "\n");
+}
+
+void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m) {
+  m.has_ended_restore = stage.Has("ended");
+  if (!probe.Has(".restore")) return;
+  const std::string text = probe.FileText(".restore");
+  m.was_started = text.ends_with(kRestoredLine);
+  std::vector<std::string> lines = absl::StrSplit(absl::StripSuffix(text, kRestoredLine), '\n');
+  lines.resize(5);
+  m.phase = RestorePhase::kRecorded;
+  m.choice = {lines[0], lines[1], lines[2], absl::StrSplit(lines[3], ' '),
+              NumberAfter("\n", "\n" + lines[4])};
+  m.ran_before = lines[4].ends_with(kRanWord);
+  if (lines[4].empty()) {
+    DescribeInPlace(stage, m);
+  } else {
+    DescribeStage(stage, m);
+  }
+  // A member deletes the mark when it begins to serve. Data that is gone may have served too.
+  const bool could_start = m.was_started || m.phase == RestorePhase::kSwitched ||
+                           (stage.Value("phase") == "unmarking" && !stage.Has("unfinished"));
+  m.has_served =
+      could_start && (m.has_leader || (!stage.Has("unserved") && (m.has_data || m.was_started)));
+  // The switch keeps its mark in these phases. So this is other data, as from a restore by hand.
+  const bool needs_mark = stage.Value("phase") == "emptying" || stage.Value("phase") == "filling";
+  if (needs_mark && !stage.Has("unfinished")) m.has_served = true;
+}
+
+absl::StatusOr<RestoredCopy> ParseRestoredCopy(const std::string& output,
+                                               std::vector<std::string>& warnings) {
+  for (const absl::string_view line : absl::StrSplit(output, '\n')) {
+    nlohmann::json json = base::ParseJson({line.data(), line.size()});
+    if (!json.is_object() || !json["revision"].is_number() || !json["warnings"].is_array())
+      continue;
+    RestoredCopy copy;
+    copy.revision = json["revision"].get<int64_t>();
+    if (json["raisedTo"].is_number()) copy.raised_to = json["raisedTo"].get<int64_t>();
+    if (json["timeline"].is_string() && json["logIndex"].is_number() && json["time"].is_string()) {
+      copy.time = json["time"].get<std::string>();
+      copy.state_flags = {"--timeline=" + json["timeline"].get<std::string>(),
+                          absl::StrCat("--log-index=", json["logIndex"].get<uint64_t>())};
+    }
+    for (const nlohmann::json& each : json["warnings"]) {
+      if (each.is_string()) warnings.push_back(each.get<std::string>());
+    }
+    return copy;
+  }
+  return absl::InternalError("`etcddutl restore` has printed no result\n" + output);
+}
+
+}  // namespace etcdd::utl::cluster

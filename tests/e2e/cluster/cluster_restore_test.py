@@ -1,0 +1,233 @@
+#!/usr/bin/env python3
+"""`etcddutl cluster restore` on real members: the ways forward and back, and the lock."""
+
+import json
+import os
+import re
+import signal
+import unittest
+
+from manual import cluster_case, machine
+
+APPLY = cluster_case.APPLY
+RESTORE = "etcddutl cluster restore --yes"
+ABORT = RESTORE + " --abort"
+SAVE = "ETCDCTL_ENDPOINTS=10.0.0.1:2379 etcdctl snapshot save s.db && etcdctl put greeting later"
+# Fails the call of a program whose arguments match the pattern in /run/fails.
+FAILS = '[ ! -s /run/fails ] || case "$*" in $(cat /run/fails)) exit 1 ;; esac'
+# Keeps `systemctl VERB` waiting while /run/hold-VERB exists.
+HOLDS = "while [ -e /run/hold-$1 ]; do touch /run/held; sleep 0.1; done"
+
+
+class ClusterRestoreTest(cluster_case.ClusterCase):
+    def start_until_held(self, command, m, verb):
+        """Returns the command's process ID and output, once it waits for systemctl on `m`."""
+        m.do(f"rm -f /run/held && touch /run/hold-{verb}")
+        log = self.desk.start(f"sh -c 'echo $$ >pid; exec {command}'")
+        machine.until(verb, lambda: m.path("/run/held").exists() or "ended" in log.read_text())
+        self.assertNotIn("ended with", log.read_text())
+        return int(self.desk.path("pid").read_text()), log
+
+    def assert_all_have(self, value):
+        for m in self.members:
+            self.assert_value(self.desk, "greeting", value, f"https://{m.ip}:2379")
+            self.assertEqual(m.do("find /etc /var/lib -name .restore -o -name member.restore"), "")
+
+    def test_the_latest_state_after_interruptions(self):
+        self.mount_share()
+        desk, m1, m2, _ = self.create(options="--backup-url file:///mnt/backups/etcd")
+        archive = "etcddutl backup list --env-file /etc/default/etcdd | grep 'to revision {} '"
+        m1.insist(archive.format(2))
+        before = self.processes()
+        self.assertIn("nothing was changed", desk.do(RESTORE + " --dry-run"))
+        self.assertEqual(self.processes(), before)
+        self.assert_all_have("hello")
+
+        # The restore is abandoned when two machines have switched. Then m2 and m1 run again.
+        self.wrap_program(m2, "mv", FAILS)
+        m2.write("/run/fails", "*phase.marking")
+        self.fails(RESTORE, "The restore has not ended", "--abort")
+        self.fails(APPLY, "a restore has not ended")
+        self.wrap_program(m1, "mv", FAILS)
+        m1.write("/run/fails", "*phase.marking")
+        self.fails(RESTORE, "Finish the interrupted restore of revision 2")
+        m2.do("rm /run/fails && systemctl start --no-block etcdd")
+        m1.do("rm /run/fails")
+        self.wrap_program(m1, "systemctl", FAILS)
+        m1.write("/run/fails", "enable*")
+        self.fails(ABORT, "Put the old data back on m1, m3")
+        m1.do("rm /run/fails")
+        desk.insist("ETCDCTL_ENDPOINTS=10.0.0.2:2379 etcdctl put greeting later")
+        m1.insist(archive.format(3))
+
+        # The next one chooses anew. Two members serve its state before the third starts.
+        m1.write("/run/fails", "enable*")
+        output = self.fails(RESTORE, "Give up the unfinished restore of revision 2")
+        desk.insist("ETCDCTL_ENDPOINTS=10.0.0.2:2379 etcdctl put kept yes")
+        m1.do("rm /run/fails")
+        self.fails(ABORT, "has served")
+        state = re.search(r"Restore (revision \d+ of \S+ bumped to \d+)", output)[1]
+        self.assertIn("The cluster serves " + state, desk.do(RESTORE))
+        self.assert_all_have("later")
+        self.assert_value(desk, "kept", "yes")
+        self.fails(ABORT, "the last restore has ended")
+
+    def test_each_phase_of_the_switch_with_several_volumes(self):
+        self.desk, m1 = self.machine("desk"), self.machine("m1")
+        self.members = [m1]
+        for volume in "/var/lib/etcdd/member/snap", "/var/lib/wal":
+            m1.do(f"mkdir -p {volume} && mount -n -t tmpfs disk {volume}")
+        m1.do("touch /var/lib/wal/notes && chown -R etcdd: /var/lib/etcdd /var/lib/wal")
+        self.desk.do("etcddutl init m1=10.0.0.1 --set ETCD_WAL_DIR=/var/lib/wal && touch etcdd.deb")
+        self.desk.do(f"{APPLY} --package etcdd.deb && . cluster/admin/*.env")
+        self.desk.do("etcdctl put greeting hello && " + SAVE)
+        self.wrap_program(m1, "mv", FAILS)
+        for step in "*phase.emptying", "*replaced.1/snap/etcdd.db *", "*phase.switched":
+            m1.write("/run/fails", step)
+            self.fails(RESTORE + " s.db", "The restore has not ended")
+            m1.do("rm /run/fails")
+            self.desk.do(ABORT)
+            self.assert_all_have("later")
+        m1.write("/run/fails", "*member/snap/etcdd.db -- *")
+        self.fails(RESTORE + " s.db", "The restore has not ended")
+        m1.do("rm /run/fails")
+        self.assertIn("Finish the interrupted restore", self.desk.do(RESTORE + " s.db"))
+        self.assert_all_have("hello")
+        m1.do("ls /var/lib/wal/notes")
+        m1.do("etcddutl check /var/lib/etcdd/member/snap/member.replaced.1")
+
+    def test_abort_keeps_what_was_restored_by_hand_during_the_switch(self):
+        desk, m1 = self.create(1)
+        desk.do(SAVE)
+        self.wrap_program(m1, "mv", FAILS)
+        m1.write("/run/fails", "*phase.unmarking")
+        self.fails(RESTORE + " s.db", "The restore has not ended")
+        m1.do("rm /run/fails")
+        m1.do(f"etcddutl restore --env-file /etc/default/etcdd --yes {desk.path('s.db')}")
+        m1.do("systemctl enable etcdd && systemctl start etcdd")
+        desk.insist("etcdctl put greeting kept")
+        before = self.processes()
+        self.fails(ABORT, "the data of m1 has changed", "delete /etc/etcdd/.restore")
+        m1.do("rm /etc/etcdd/.restore")
+        self.assertIn("No restore is under way", desk.do(ABORT))
+        self.assertEqual(self.processes(), before)
+        self.assert_all_have("kept")
+
+    def test_causes_that_it_finds_while_the_cluster_runs(self):
+        self.desk, m1 = self.machine("desk"), self.machine("m1")
+        self.members = [m1]
+        m1.do("mkdir /var/lib/etcdd && mount -n -t tmpfs -o size=1g,uid=379 disk /var/lib/etcdd")
+        self.desk.do(f"etcddutl init m1=10.0.0.1 && touch etcdd.deb && {APPLY} --package etcdd.deb")
+        self.desk.do(". cluster/admin/*.env && etcdctl put greeting hello && " + SAVE)
+        before = self.processes()
+        m1.do("mv /etc/etcdd/server.key .")
+        self.fails(RESTORE + " s.db", "cannot read /etc/etcdd/server.key")
+        m1.do("mv server.key /etc/etcdd")
+        # The copy grows beyond the free space.
+        m1.do("umount -n /usr/local/bin/etcddutl")
+        m1.install("/run/utl", self.programs()["etcddutl"])
+        m1.write("/usr/local/bin/etcddutl", """#!/bin/sh
+            case "$*" in *--yes*) [ ! -e /run/grows ] || {
+              fallocate -l $(($(stat -f -c '%a * %S' /var/lib/etcdd) - 50000000)) \\
+                /var/lib/etcdd/member.restore/large && exec sleep 600; } ;; esac
+            case "$*" in *--yes*) [ ! -e /run/hangs ] || { rm /run/hangs; exec sleep 600; } ;; esac
+            exec /run/utl "$@"
+            """, 0o755)
+        m1.do("touch /run/grows")
+        self.fails(RESTORE + " s.db", "not enough disk space", "Or stop m1 first", "delete the old")
+        m1.do("rm /run/grows && test ! -e /var/lib/etcdd/member.restore")
+        # A long build ends with the lock, when its workstation falls silent.
+        m1.do("touch /run/hangs")
+        self.desk.start(f"sh -c 'echo $$ >pid; exec {RESTORE} s.db --timeout 40s'")
+        machine.until("the build", lambda: not m1.path("/run/hangs").exists())
+        silent = int(self.desk.path("pid").read_text())
+        os.kill(silent, signal.SIGSTOP)
+        self.assertIn("No restore is under way", self.desk.do(ABORT))
+        os.kill(silent, signal.SIGKILL)
+        self.assert_all_have("later")
+        self.assertEqual(self.processes(), before)
+        m1.do("systemctl stop etcdd && rm -r /var/lib/etcdd/member")
+        self.assertIn("give a higher --raise-to", self.desk.do(RESTORE + " s.db"))
+        self.assert_all_have("hello")
+
+    def test_blank_machines(self):
+        desk, *_ = self.create()
+        desk.do(SAVE)
+        _, m2, m3 = self.members = [self.replace(m) for m in self.members]
+        self.fails(RESTORE + " s.db", "Give --package")
+        restore = RESTORE + " s.db --package etcdd.deb"
+        self.wrap_program(m2, "mv", FAILS)
+        m2.write("/run/fails", "*phase.filling")
+        self.fails(restore, "The restore has not ended")
+        m2.do("rm /run/fails")
+        self.assertEqual(self.processes(), [[], [], []])
+        self.members[2] = self.replace(m3)
+        self.assertIn("Finish the interrupted restore", desk.do(restore))
+        self.assert_all_have("hello")
+        desk.insist("etcddutl cluster status")
+
+    def test_the_record_of_an_earlier_release(self):
+        desk, m1, m2 = self.create(2)
+        desk.do(SAVE)
+        flags = "--initial-cluster=m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380"
+        request = desk.do("sha256sum s.db").split()[0] + "  "
+        record = f"01\n{request}\nrevision 2 of s.db, bumped to 2000000000\n{flags}\n"
+        for has_restored in False, True:
+            for m in self.members:
+                m.write("/etc/etcdd/.restore", record)
+                m.do("systemctl disable --now etcdd")
+            if not has_restored:
+                desk.do(ABORT)
+                self.assert_all_have("later")
+        m1.do(f"etcddutl restore --env-file /etc/default/etcdd --yes {desk.path('s.db')}")
+        m1.write("/etc/etcdd/.restore", record + "restored\n")
+        self.fails(ABORT, "an earlier release has restored m1")
+        self.assertEqual(m2.servers(), [])
+        self.assertNotIn("Warning", desk.do(RESTORE + " s.db"))
+        self.assert_all_have("hello")
+
+    def test_a_snapshot_twice(self):
+        desk, m1 = self.create(1)
+        desk.do("etcdctl snapshot save \"it's.db\"")
+        revisions = []
+        for is_stopped in False, True:
+            revisions.append(json.loads(desk.do("etcdctl put greeting later -w json")))
+            if is_stopped:  # only its disk tells the revision
+                m1.do("systemctl stop etcdd")
+            self.assertNotIn("Warning", desk.do("etcddutl cluster restore it*.db"))
+            self.assert_value(desk, "greeting", "hello")
+        revisions.append(json.loads(desk.do("etcdctl put greeting later -w json")))
+        first, second, third = (each["header"]["revision"] for each in revisions)
+        self.assertLess(first + 10**9, second)
+        self.assertLess(second + 10**9, third)
+
+    def test_a_cut_link_and_a_holder_that_comes_back(self):
+        desk, m1 = self.create(1)
+        desk.do(SAVE)
+        self.use_real_ssh(m1)
+        self.wrap_program(m1, "systemctl", HOLDS)
+        restore = RESTORE + " s.db --timeout 40s"
+        first, log = self.start_until_held(restore, m1, "disable")
+        # A holder that waits for a slow step keeps its lock for longer than it may be silent.
+        self.fails(APPLY + " --timeout 12s", "another `etcddutl cluster` holds m1")
+        # sshd gets no packet of this connection any more, and no sign of its end.
+        desk.do("ip address add 10.0.0.101/24 dev eth0 && "
+                "ip route replace 10.0.0.0/24 dev eth0 src 10.0.0.101 && "
+                "ip rule add from 10.0.0.100 blackhole")
+        os.kill(first, signal.SIGSTOP)
+        m1.do("rm /run/hold-disable")
+        self.assertIn("Finish the interrupted restore", desk.do(restore))
+        desk.do("etcdctl put greeting restored")
+        before = self.processes()
+        desk.do("ip rule delete from 10.0.0.100 blackhole")
+        os.kill(first, signal.SIGCONT)
+        desk.do("wait")
+        self.assertIn("ended with 1", log.read_text())
+        self.assertEqual(self.processes(), before)
+        self.assert_all_have("restored")
+
+
+if __name__ == "__main__":
+    ClusterRestoreTest.programs()
+    machine.enter_namespaces()
+    unittest.main()

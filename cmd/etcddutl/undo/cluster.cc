@@ -9,6 +9,7 @@
 #include "proto/rpc.grpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/base/status_macros.h"
+#include "server/membership/peer_identity.h"
 
 namespace etcdd::undo {
 namespace {
@@ -172,19 +173,36 @@ absl::Status Cluster::ReadEvents(const etcdserverpb::WatchCreateRequest& watch,
   return status;
 }
 
-absl::StatusOr<std::string> Cluster::TimelineName() {
+absl::StatusOr<v1::OverviewResponse> Cluster::Overview() {
   v1::OverviewResponse overview;
   const absl::Status status = Repeat(
       [&] { return client_.Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), &overview); });
   if (!status.ok() && !absl::IsUnimplemented(status) && !absl::IsPermissionDenied(status)) {
     return status;
   }
+  return overview;
+}
+
+absl::StatusOr<std::string> Cluster::TimelineName() {
+  ETCDD_ASSIGN_OR_RETURN(const v1::OverviewResponse overview, Overview());
   std::string name;
   for (const v1::MemberOverview& member : overview.members()) {
     const v1::BackupVitals& backup = member.vitals().backup();
     if (name.empty() || backup.is_shipping()) name = backup.timeline();
   }
   return name;
+}
+
+absl::StatusOr<std::optional<uint64_t>> Cluster::FailoverId() {
+  ETCDD_ASSIGN_OR_RETURN(const v1::OverviewResponse overview, Overview());
+  for (const v1::MemberOverview& member : overview.members()) {
+    const auto told = membership::ParsePeerIdentity(member.vitals().peer_identity());
+    if (told.has_value() && (told->bootstrap.origin == membership::Origin::kFailedOver ||
+                             told->bootstrap.origin == membership::Origin::kForced)) {
+      return std::optional(told->bootstrap.value);
+    }
+  }
+  return std::optional<uint64_t>();
 }
 
 absl::StatusOr<const mvccpb::KeyValue*> PairCursor::Peek() {

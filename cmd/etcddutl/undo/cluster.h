@@ -6,12 +6,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "proto/overview.pb.h"
 #include "proto/rpc.pb.h"
 #include "server/client/client.h"
 
@@ -81,6 +83,8 @@ class Cluster {
                           absl::FunctionRef<bool(const mvccpb::Event&)> take);
   // The timeline that the cluster backs up to. Empty if it has none, or does not tell.
   absl::StatusOr<std::string> TimelineName();
+  // The cluster's bootstrap id, if a failover has made it. Members up to 1.4.0 do not tell.
+  absl::StatusOr<std::optional<uint64_t>> FailoverId();
 
   // This object must outlive it.
   RangeReader Reader() {
@@ -89,6 +93,8 @@ class Cluster {
 
  private:
   absl::Status Repeat(absl::FunctionRef<absl::Status()> call);
+  // Empty if the server has none, as etcd.
+  absl::StatusOr<v1::OverviewResponse> Overview();
   // Whether nothing at all was written since the last reply.
   bool IsUnchanged(const std::string& readable_key);
 

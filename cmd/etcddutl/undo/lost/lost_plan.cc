@@ -87,8 +87,7 @@ absl::Status RespectDeletions(const LostWritesFlags& flags, const OldHistory& ol
 
 }  // namespace
 
-absl::StatusOr<LostPlan> PlanLostWrites(const LostWritesFlags& flags, client::Client& client,
-                                        Cluster& cluster) {
+absl::StatusOr<LostPlan> PlanLostWrites(const LostWritesFlags& flags, Cluster& cluster) {
   utl::OpenedArchive opened;
   if (!flags.archive.url.empty()) {
     ETCDD_ASSIGN_OR_RETURN(opened, utl::OpenArchive(flags.archive));
@@ -98,7 +97,7 @@ absl::StatusOr<LostPlan> PlanLostWrites(const LostWritesFlags& flags, client::Cl
   const std::string scratch_parent = utl::ScratchParent(flags.scratch_dir);
   ETCDD_ASSIGN_OR_RETURN(const auto scratch, utl::ScratchDir::Make(scratch_parent));
   ETCDD_ASSIGN_OR_RETURN(OldHistory old,
-                         OpenOldHistory(flags, opened, client, cluster, *scratch, work.place()));
+                         OpenOldHistory(flags, opened, cluster, *scratch, work.place()));
   work.WipeBar();
 
   const auto merge = [&](const mvccpb::KeyValue* then, const mvccpb::KeyValue* now) {

@@ -16,7 +16,6 @@
 #include "cmd/etcddutl/undo/cluster.h"
 #include "cmd/etcddutl/undo/lost/lost_writes.h"
 #include "cmd/etcddutl/undo/plan.h"
-#include "server/client/client.h"
 
 namespace etcdd::undo {
 
@@ -34,7 +33,6 @@ struct LostPlan {
   std::vector<std::string> warnings = {};
 };
 
-absl::StatusOr<LostPlan> PlanLostWrites(const LostWritesFlags& flags, client::Client& client,
-                                        Cluster& cluster);
+absl::StatusOr<LostPlan> PlanLostWrites(const LostWritesFlags& flags, Cluster& cluster);
 
 }  // namespace etcdd::undo

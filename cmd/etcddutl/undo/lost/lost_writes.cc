@@ -99,7 +99,7 @@ absl::Status LostWrites(const LostWritesFlags& flags, client::Client& client,
                         const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, utl::IsJson(form));
   Cluster cluster(&client);
-  absl::StatusOr<LostPlan> lost = PlanLostWrites(flags, client, cluster);
+  absl::StatusOr<LostPlan> lost = PlanLostWrites(flags, cluster);
   if (IsCompacted(lost.status())) {
     return absl::AbortedError(
         "the cluster compacted its history while the command read it. Nothing was changed; run the "

@@ -8,12 +8,10 @@
 #include "cmd/etcddutl/undo/branch.h"
 #include "cmd/etcddutl/undo/lost/left_timeline.h"
 #include "cmd/etcddutl/undo/lost/stopped_member.h"
-#include "proto/overview.grpc.pb.h"
 #include "server/backup/replay/rebuild.h"
 #include "server/base/file_system.h"
 #include "server/base/status_macros.h"
 #include "server/config/file_names.h"
-#include "server/membership/peer_identity.h"
 
 namespace etcdd::undo {
 namespace {
@@ -24,27 +22,9 @@ struct OldIdentity {
   std::optional<archive::TimelineId> timeline;
 };
 
-// The cluster's bootstrap id, if a failover has made it. Members of 1.4.0 and earlier do not tell.
-absl::StatusOr<std::optional<uint64_t>> FailoverIdOf(client::Client& client) {
-  v1::OverviewResponse overview;
-  const absl::Status status =
-      client.Call(&v1::Overview::Stub::Get, v1::OverviewRequest(), &overview);
-  if (!status.ok() && !absl::IsUnimplemented(status) && !absl::IsPermissionDenied(status)) {
-    return status;
-  }
-  for (const v1::MemberOverview& member : overview.members()) {
-    const auto told = membership::ParsePeerIdentity(member.vitals().peer_identity());
-    if (told.has_value() && (told->bootstrap.origin == membership::Origin::kFailedOver ||
-                             told->bootstrap.origin == membership::Origin::kForced)) {
-      return std::optional(told->bootstrap.value);
-    }
-  }
-  return std::optional<uint64_t>();
-}
-
 absl::StatusOr<const archive::Timeline*> ChooseOldTimeline(const LostWritesFlags& flags,
                                                            const utl::OpenedArchive& opened,
-                                                           client::Client& client,
+                                                           Cluster& cluster,
                                                            const std::string& own) {
   replay::Timelines others = opened.timelines;
   std::erase(others, TimelineWithName(opened.catalog, own));
@@ -55,7 +35,7 @@ absl::StatusOr<const archive::Timeline*> ChooseOldTimeline(const LostWritesFlags
                      "--old-data-dir"));
   }
   if (flags.archive.timeline.empty()) {
-    ETCDD_ASSIGN_OR_RETURN(const std::optional<uint64_t> failover_id, FailoverIdOf(client));
+    ETCDD_ASSIGN_OR_RETURN(const std::optional<uint64_t> failover_id, cluster.FailoverId());
     const archive::Timeline* const left = FindLeftTimeline(opened.catalog, own, failover_id);
     if (left != nullptr) return left;
   } else if (others.size() == 1) {
@@ -70,11 +50,11 @@ absl::StatusOr<const archive::Timeline*> ChooseOldTimeline(const LostWritesFlags
 }
 
 absl::StatusOr<OldIdentity> LoadTimeline(const LostWritesFlags& flags,
-                                         const utl::OpenedArchive& opened, client::Client& client,
+                                         const utl::OpenedArchive& opened, Cluster& cluster,
                                          const std::string& own, const utl::ScratchDir& scratch,
                                          const replay::ReplayOptions& place, OldHistory& old) {
   ETCDD_ASSIGN_OR_RETURN(const archive::Timeline* timeline,
-                         ChooseOldTimeline(flags, opened, client, own));
+                         ChooseOldTimeline(flags, opened, cluster, own));
   old.timeline = timeline->id.Name();
   for (const archive::Timeline* other : UnsettledTimelines(opened.catalog, own)) {
     if (other == timeline || !flags.archive.timeline.empty()) continue;
@@ -155,8 +135,8 @@ absl::StatusOr<OldIdentity> LoadDirectory(const LostWritesFlags& flags,
 }  // namespace
 
 absl::StatusOr<OldHistory> OpenOldHistory(const LostWritesFlags& flags,
-                                          const utl::OpenedArchive& opened, client::Client& client,
-                                          Cluster& cluster, const utl::ScratchDir& scratch,
+                                          const utl::OpenedArchive& opened, Cluster& cluster,
+                                          const utl::ScratchDir& scratch,
                                           const replay::ReplayOptions& place) {
   const KeyRange all = RangeOfPrefix("");
   ETCDD_ASSIGN_OR_RETURN(const etcdserverpb::ResponseHeader live, cluster.Header(all.key));
@@ -164,7 +144,7 @@ absl::StatusOr<OldHistory> OpenOldHistory(const LostWritesFlags& flags,
   OldHistory old;
   ETCDD_ASSIGN_OR_RETURN(const OldIdentity identity,
                          flags.old_data_dir.empty()
-                             ? LoadTimeline(flags, opened, client, own, scratch, place, old)
+                             ? LoadTimeline(flags, opened, cluster, own, scratch, place, old)
                              : LoadDirectory(flags, opened, scratch, place, old));
   const Descent descent = identity.timeline.has_value()
                               ? FindDescent(opened.catalog, *identity.timeline, own)

@@ -14,7 +14,6 @@
 #include "cmd/etcddutl/undo/cluster.h"
 #include "cmd/etcddutl/undo/lost/lost_writes.h"
 #include "server/backup/replay/replayer.h"
-#include "server/client/client.h"
 
 namespace etcdd::undo {
 
@@ -32,8 +31,8 @@ struct OldHistory {
 // `opened` is empty without a URL. It and `scratch` must outlive the result.
 // FailedPrecondition: the flags do not name exactly one history that is related to the cluster's.
 absl::StatusOr<OldHistory> OpenOldHistory(const LostWritesFlags& flags,
-                                          const utl::OpenedArchive& opened, client::Client& client,
-                                          Cluster& cluster, const utl::ScratchDir& scratch,
+                                          const utl::OpenedArchive& opened, Cluster& cluster,
+                                          const utl::ScratchDir& scratch,
                                           const replay::ReplayOptions& place);
 
 }  // namespace etcdd::undo

@@ -1,7 +1,8 @@
 """The incidents of tests/sim/operator that need only etcd's flags, on etcd and on etcdd.
 
 Three members stop, each disk meets a fate, and the machines boot in turn while clients write.
-etcdd must end no worse than etcd. `--only TEXT` runs the cases whose text contains TEXT.
+etcdd must end no worse than etcd, except that it may wait for an operator if `needs_empty_voter`.
+`--only TEXT` runs the cases whose text contains TEXT.
 """
 
 import argparse
@@ -38,8 +39,13 @@ options = argparse.Namespace(only="", lanes=24)
 
 class Outcome(enum.IntEnum):
     SERVES = 0
-    NO_SERVICE = 1
-    WRONG_DATA = 2
+    AWAITS_OPERATOR = 1  # only if `needs_empty_voter`
+    NO_SERVICE = 2
+    WRONG_DATA = 3
+
+
+def is_worse(ours, theirs):
+    return ours > theirs and ours != Outcome.AWAITS_OPERATOR
 
 
 def text_of(case):
@@ -54,6 +60,16 @@ def all_cases():
         for order in ((0, 1, 2), (1, 0, 2), (1, 2, 0)):
             if fates[order.index(0)] not in ("intact", "rolled-back"):
                 yield Case("kubeadm", tuple(zip(order, fates)))
+
+
+def needs_empty_voter(case):
+    """Whether one member has data, and gets a quorum only if an emptied member votes.
+
+    etcd can let such a member vote. If the member with data has lagged, etcd then serves without
+    acknowledged writes, and says nothing. etcdd waits until an operator accepts that risk.
+    """
+    kept = [fate for _, fate in case.boots if fate != "empty"]
+    return kept in (["intact"], ["rolled-back"])
 
 
 def copy(source, target):
@@ -168,9 +184,25 @@ class Machines:
                     m.launch()
             time.sleep(seconds)
             self.write_to_each(booted, acknowledged, seconds / 2)
-            return self.judge(fates, acknowledged)
+            outcome = self.judge(fates, acknowledged)
+            if outcome[0] == Outcome.NO_SERVICE and needs_empty_voter(case):
+                return self.force_survivor(fates)
+            return outcome
         finally:
             self.kill_all()
+
+    def force_survivor(self, fates):
+        self.kill_all()
+        survivor = next(m for m, fate in fates.items() if fate != "empty")
+        flags = survivor.args
+        survivor.args = flags + ["--force-new-cluster"]
+        survivor.launch()
+        survivor.args = flags
+        self.must("write after --force-new-cluster", lambda: put(survivor, b"forced"))
+        outcome, reason = self.judge(fates, {})
+        if outcome != Outcome.SERVES:
+            return outcome, "after --force-new-cluster, " + reason
+        return Outcome.AWAITS_OPERATOR, f"{survivor.name} serves after --force-new-cluster"
 
     @staticmethod
     def write_to_each(booted, acknowledged, seconds):
@@ -246,7 +278,8 @@ class IncidentsBesideEtcdTest(unittest.TestCase):
         for seconds in (REACTION_SECONDS, 4 * REACTION_SECONDS):
             for name, outcomes in results.items():
                 outcomes.update(self.play_all(name, worse, seconds))
-            worse = [case for case in cases if results["etcdd"][case][0] > results["etcd"][case][0]]
+            worse = [case for case in cases
+                     if is_worse(results["etcdd"][case][0], results["etcd"][case][0])]
         print(f"\n{len(cases)} cases")
         counts = collections.Counter(
             (results["etcd"][case][0], results["etcdd"][case][0]) for case in cases)

@@ -14,24 +14,10 @@ import case
 import image
 import member
 import released
+import systemd_container
 import tarball
 from manual import page
 
-# The first process of the machine. systemd needs to write to the container's own control group.
-_BOOT = """
-if ! command -v systemctl; then
-  apt-get update -qq
-  apt-get install -qq --no-install-recommends systemd
-  rm -f /usr/sbin/policy-rc.d  # Debian's image forbids packages to start services
-  systemctl mask systemd-binfmt.service proc-sys-fs-binfmt_misc.automount systemd-sysctl.service
-fi
-umount --recursive /sys/fs/cgroup
-mount -t cgroup2 none /sys/fs/cgroup
-exec /lib/systemd/systemd
-"""
-_FOR_SYSTEMD = ("--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--cgroupns",
-                "private", "--tmpfs", "/run", "--env", "container=docker", "--stop-signal",
-                "SIGRTMIN+3")
 # The packages of the libraries that a binary loads.
 _LIBRARIES = """ldd "$1" | awk '/=>/ { print "*-linux-gnu/" $1 }' | xargs dpkg -S | cut -d: -f1 |
                 sort -u"""
@@ -69,9 +55,10 @@ class PackageTest(case.ClusterTest):
     def setUp(self):
         self.machine = "etcdd-test-" + uuid.uuid4().hex[:8]
         self.addCleanup(image.run, "docker", "rm", "--force", self.machine)
-        image.run("docker", "run", *_FOR_SYSTEMD, "--detach", "--name", self.machine, "--volume",
-                  f"{self.folder}:/packages:ro", "--env", "DEBIAN_FRONTEND=noninteractive",
-                  image.base(), "sh", "-ec", _BOOT)
+        image.run("docker", "run", *systemd_container.OPTIONS, "--detach", "--name", self.machine,
+                  "--volume", f"{self.folder}:/packages:ro", "--env",
+                  "DEBIAN_FRONTEND=noninteractive", image.base(), "sh", "-ec",
+                  systemd_container.BOOT)
         self.wait_for_boot()
 
     def wait_for_boot(self):

@@ -50,9 +50,10 @@ etcdd_library(
   NAME etcdd_utl_init
   SOURCES init/actions.cc init/certificates.cc init/directory.cc init/members.cc init/next_steps.cc
     init/settings.cc init/ca_actions.cc init/client_actions.cc init/record.cc init/verify.cc
-    init/membership_log.cc init/scripts.cc
+    init/membership_log.cc init/scripts.cc init/file_hashes.cc
   HEADERS init/actions.h init/certificates.h init/directory.h init/layout.h init/members.h
     init/next_steps.h init/record.h init/settings.h init/membership_log.h init/scripts.h
+    init/file_hashes.h
   DEPENDS etcdd_config etcdd_tls etcdd_utl OpenSSL::Crypto
   PRIVATE_DEPENDS etcdd_flags etcdd_objects)
 target_include_directories(etcdd_utl_init PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/embedded)

@@ -1,7 +1,6 @@
 #include "cmd/etcddutl/cluster/probe.h"
 
 #include <algorithm>
-#include <array>
 #include <iterator>
 #include <utility>
 
@@ -12,12 +11,12 @@
 #include "absl/strings/str_split.h"
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/certificates.h"
+#include "cmd/etcddutl/init/file_hashes.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/membership_log.h"
 #include "cmd/etcddutl/init/record.h"
 #include "cmd/etcddutl/init/settings.h"
 #include "cmd/etcddutl/terminal.h"
-#include "server/backup/objects/digests.h"
 #include "server/backup/objects/store_url.h"
 #include "server/base/disk/files.h"
 #include "server/config/peer_secrets.h"
@@ -29,19 +28,8 @@ namespace {
 
 constexpr char kPresent[] = "settings";
 constexpr const char* kStarted = init::kStartedCopy;
-constexpr std::array kReplaceableFiles = {init::kCaCertificate, init::kServerCertificate,
-                                          init::kPeerSecret, init::kBackupKey,
-                                          init::kBackupCredentials};
-
-std::string HashOf(const std::string& text) {
-  return absl::BytesToHexString(objects::Sha256(text));
-}
 
 init::Variables VariablesOf(const std::string& text) { return InstalledVariables(text); }
-
-std::string HashOfSettings(const std::string& text) {
-  return HashOf(init::PlainSettingsText(text));
-}
 
 // Such as " (ETCD_A, ETCD_B)". A value may be a secret.
 std::string NamesThatDiffer(const init::Variables& found, const init::Variables& wanted) {
@@ -144,24 +132,17 @@ bool Probe::IsLeftBehindBy(const Probe& other, const std::string& peer_url) cons
 }
 
 FileHashes Probe::Hashes() const {
-  FileHashes hashes;
-  if (!Has(kStarted)) return hashes;
-  hashes[init::kMemberSettings] = HashOfSettings(FileText(kStarted));
-  for (const char* file : kReplaceableFiles) {
+  if (!Has(kStarted)) return {};
+  FileHashes hashes = init::HashesOfFolder({{init::kMemberSettings, FileText(kStarted)}});
+  for (const char* file : init::kReplaceableFiles) {
     const std::string key = absl::StrCat("hash:", file);
-    if (Has(key)) hashes[file] = Value(key);
+    if (Has(key)) hashes.emplace(file, Value(key));
   }
   return hashes;
 }
 
 FileHashes Probe::HashesOf(const DesiredMember& member) {
-  FileHashes hashes;
-  if (member.IsRemoved()) return hashes;
-  hashes[init::kMemberSettings] = HashOfSettings(member.folder.at(init::kMemberSettings));
-  for (const char* file : kReplaceableFiles) {
-    if (member.folder.contains(file)) hashes[file] = HashOf(member.folder.at(file));
-  }
-  return hashes;
+  return init::HashesOfFolder(member.folder);
 }
 
 std::string Probe::NewerFiles(const DesiredMember& member) const {
@@ -199,7 +180,7 @@ bool Probe::Differs(const DesiredMember& member, const char* file) const {
   const auto found = member.folder.find(file);
   // A running member has read its files already. After a reboot it needs them again.
   return found != member.folder.end() &&
-         (HashOf(found->second) != Value(absl::StrCat("hash:", file)) ||
+         (init::HashOfText(found->second) != Value(absl::StrCat("hash:", file)) ||
           Has(absl::StrCat("unreadable:", file)));
 }
 
@@ -207,13 +188,13 @@ bool Probe::SharesPeerSecret(const DesiredMember& member) const {
   if (!Differs(member, init::kPeerSecret)) return true;
   const auto file = server::ParsePeerSecrets(member.folder.at(init::kPeerSecret));
   return file.ok() && std::ranges::any_of(file->secrets, [this](const std::string& secret) {
-           return Has("secret:" + HashOf(secret));
+           return Has("secret:" + init::HashOfText(secret));
          });
 }
 
 // install.sh writes the secrets before the settings, and each under another name first.
 bool Probe::HasSecretOf(const DesiredMember& member) const {
-  const std::string hash = HashOf(member.folder.at(init::kPeerSecret));
+  const std::string hash = init::HashOfText(member.folder.at(init::kPeerSecret));
   const std::string key = absl::StrCat("hash:", init::kPeerSecret);
   return Value(key) == hash || Value(key + ".new") == hash;
 }

@@ -154,8 +154,10 @@ absl::StatusOr<std::string> AddMember(const Request& request) {
     ETCDD_ASSIGN_OR_RETURN(shared[kRevocationList],
                            directory.Read(base::JoinPath(kCaFolder, kRevocationList)));
   }
-  ETCDD_RETURN_IF_ERROR(
-      CreateFolder(directory.PathOf(added.name), MemberFolder(pair, cluster.back(), shared)));
+  Files folder = MemberFolder(pair, cluster.back(), shared);
+  // The machine keeps a removed member's files until that removal is applied.
+  folder[kLastSeen] += directory.LastSeenOfRemoved(added.name);
+  ETCDD_RETURN_IF_ERROR(CreateFolder(directory.PathOf(added.name), folder));
   return StepsAfterAdd(request.dir, added.name, members);
 }
 

@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
@@ -11,6 +12,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/init/file_hashes.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/scripts.h"
 #include "cmd/etcddutl/terminal.h"
@@ -25,6 +27,8 @@ namespace {
 constexpr char kGiveDir[] =
     ". Give --dir the directory that `etcddutl init` wrote. If it is lost, rebuild it as "
     "docs/tls-cluster.md shows";
+
+constexpr char kRemovedLabel[] = "removed-";
 
 base::FileSystem& Disk() {
   static const std::unique_ptr<base::FileSystem> disk = base::NewPosixFileSystem();
@@ -71,6 +75,7 @@ Files MemberFolder(const KeyPair& pair, const MemberSettings& settings, Files fi
   files[kServerKey] = pair.key;
   files[kMemberSettings] = MemberSettingsText(settings);
   files[kInstallScript] = InstallScript();
+  files[kLastSeen] = NewLastSeen(files);
   return files;
 }
 
@@ -235,7 +240,40 @@ absl::Status ClusterDirectory::Replace(Files files) const {
     const absl::StatusOr<std::string> old = Read(file.first);
     return old.ok() && *old == file.second;
   });
+  // Someone may have installed the present versions by hand.
+  Files records;
+  for (const MemberSettings& each : members_) {
+    const std::string& name = each.member.name;
+    const auto changes = [&](const char* file) {
+      return files.contains(base::JoinPath(name, file));
+    };
+    if (std::ranges::none_of(kReplaceableFiles, changes)) continue;
+    const std::string record = LastSeenWithPresent(name);
+    if (!record.empty()) records[base::JoinPath(name, kLastSeen)] = record;
+  }
+  ETCDD_RETURN_IF_ERROR(WriteFiles(path_, records));
   return WriteFiles(path_, files);
+}
+
+std::string ClusterDirectory::LastSeenWithPresent(const std::string& folder) const {
+  Files present;
+  for (const char* file : kReplaceableFiles) {
+    if (const auto text = Read(base::JoinPath(folder, file)); text.ok()) present[file] = *text;
+  }
+  const absl::StatusOr<std::string> record = Read(base::JoinPath(folder, kLastSeen));
+  if (record.ok()) return WithVersionsIn(present, *record);
+  // A directory without a CA is being rebuilt, so its files are copies of the machines'. Those of
+  // an earlier release may have been edited since their install.
+  return Has(base::JoinPath(kCaFolder, kCaCertificate)) ? "" : NewLastSeen(present);
+}
+
+std::string ClusterDirectory::LastSeenOfRemoved(const std::string& name) const {
+  std::string lines;
+  for (const std::string& entry : entries_) {
+    if (!entry.starts_with(absl::StrCat(".", kRemovedLabel, name, "-"))) continue;
+    lines += LastSeenWithPresent(entry);
+  }
+  return lines;
 }
 
 absl::Status ClusterDirectory::UpdateScripts() const {
@@ -255,7 +293,7 @@ absl::Status ClusterDirectory::Delete(const std::string& relative) const {
 }
 
 absl::StatusOr<std::string> ClusterDirectory::SetAside(const std::string& name) const {
-  ETCDD_ASSIGN_OR_RETURN(std::string aside, NewHiddenFolder(path_, "removed-" + name));
+  ETCDD_ASSIGN_OR_RETURN(std::string aside, NewHiddenFolder(path_, kRemovedLabel + name));
   ETCDD_RETURN_IF_ERROR(Disk().Rename(PathOf(name), aside));
   ETCDD_RETURN_IF_ERROR(Disk().SyncDir(path_));
   return aside;

@@ -72,7 +72,11 @@ class ClusterDirectory {
   // Checks that a new folder can have this name.
   absl::Status CheckUnused(const std::string& name) const;
 
-  // Replaces each file atomically, unless it has that content already.
+  // The lines of kLastSeen for the earlier folders of that name, which SetAside has moved.
+  std::string LastSeenOfRemoved(const std::string& name) const;
+
+  // Replaces each file atomically, unless it has that content already. First it adds a member's
+  // present versions to its kLastSeen.
   absl::Status Replace(Files files) const;
   // Gives each member's folder the install script of this release.
   absl::Status UpdateScripts() const;
@@ -86,6 +90,8 @@ class ClusterDirectory {
       : path_(std::move(path)), lock_(std::move(lock)) {}
 
   absl::Status ReadMember(const std::string& name);
+  // Empty: the folder keeps no record.
+  std::string LastSeenWithPresent(const std::string& folder) const;
 
   std::string path_;
   base::Descriptor lock_;

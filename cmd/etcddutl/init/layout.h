@@ -30,7 +30,7 @@ inline constexpr char kBackupKey[] = "backup.key";
 inline constexpr char kBackupCredentials[] = "backup.credentials";
 inline constexpr char kMembershipLog[] = "membership.log";
 inline constexpr char kInstallScript[] = "install.sh";
-// What `cluster apply` has last seen on the member's machine. It stays on the workstation.
+// The versions that the member's machine may have from this folder. It is not installed.
 inline constexpr char kLastSeen[] = "last-seen.txt";
 
 // A machine's copies of its settings: as installed, and as of the member's last start.

@@ -111,6 +111,44 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do(f"etcddutl init client app --dir old && {old}")
         self.assertIn("a key that is not revoked", desk.do(APPLY + " --overwrite --allow-downtime"))
 
+    def test_a_copy_from_before_the_first_apply(self):
+        desk, m1, m2 = self.machine("desk"), self.machine("m1"), self.machine("m2")
+        self.desk = desk
+        apply = APPLY + " --allow-downtime --package etcdd.deb"
+        desk.do("touch etcdd.deb && etcddutl init m1=10.0.0.1 && cp -r cluster first")
+        desk.do(f"{NEW_SETTING} && {apply}")
+        self.fails(apply + " --dir first", "(ETCD_QUOTA_BACKEND_BYTES) of m1", "--overwrite")
+
+        desk.do("etcddutl init add m2=10.0.0.2 && cp -r cluster second")
+        desk.do(f"echo ETCD_LOG_LEVEL=info >>cluster/m2/etcdd.env && {apply}")
+        self.fails(apply + " --dir second", "(ETCD_LOG_LEVEL) of m2")
+        # A member that comes back under its name replaces its own earlier files.
+        desk.do("cp -r cluster again && etcddutl init remove m2 --dir again && "
+                "etcddutl init add m2=10.0.0.2 --dir again")
+        self.assertNotIn("Warning", desk.do(apply + " --dir again --dry-run"))
+
+        for m in m1, m2:
+            desk.do(f"mkdir -p rebuilt/{m.name} && cp {m.path('/etc/etcdd')}/* rebuilt/{m.name} && "
+                    f"cp {m.path('/etc/default/etcdd')} rebuilt/{m.name}/etcdd.env")
+        desk.do("cp -r rebuilt smaller && etcddutl init remove m2 --dir smaller")
+        for name in "rebuilt", "smaller":
+            desk.do(f"etcddutl init rebuild --dir {name}")
+            self.assertNotIn("Warning", desk.do(f"{apply} --dir {name} --dry-run"))
+        desk.do(f"echo ETCD_LOG_LEVEL=info >>cluster/m1/etcdd.env && {apply}")
+        self.fails(apply + " --dir rebuilt", "(ETCD_LOG_LEVEL) of m1")
+
+        # 1.4.0 and earlier wrote no record.
+        desk.do("rm second/*/last-seen.txt && etcddutl init renew --dir second")
+        self.assertIn("has no record", desk.do(apply + " --dir second --dry-run"))
+
+    def test_apply_follows_installs_by_hand(self):
+        self.desk, _ = self.machine("desk"), self.machine("m1")
+        by_hand = "scp -r cluster/m1 etcdd.deb m1: && ssh m1 sh m1/install.sh etcdd.deb"
+        self.desk.do(f"touch etcdd.deb && etcddutl init m1=10.0.0.1 && {by_hand}")
+        self.desk.do(f"etcddutl init rotate trust && {by_hand} && etcddutl init rotate issue")
+        self.desk.do(f"{by_hand} && etcddutl init rotate finish && {NEW_SETTING}")
+        self.assertNotIn("Warning", self.desk.do(APPLY + " --allow-downtime"))
+
     def test_what_would_fail_later_does_not_match(self):
         self.mount_share()
         desk, m1 = self.create(1, "--backup-url file:///mnt/backups/etcd")

@@ -58,6 +58,11 @@ etcdd_library(
   PRIVATE_DEPENDS etcdd_flags etcdd_objects)
 target_include_directories(etcdd_utl_init PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/embedded)
 
+etcdd_library(NAME etcdd_utl_checked_overview SOURCES doctor/checked_overview.cc
+  HEADERS doctor/checked_overview.h
+  DEPENDS etcdd_client etcdd_proto
+  PRIVATE_DEPENDS etcdd_health etcdd_stubs)
+
 # cluster. The planner stands alone, for its model test.
 etcdd_library(NAME etcdd_utl_cluster_plan SOURCES cluster/last_seen.cc cluster/plan.cc
   cluster/restore_plan.cc
@@ -67,13 +72,13 @@ etcdd_library(
   NAME etcdd_utl_cluster
   SOURCES cluster/apply.cc cluster/desired_state.cc cluster/fleet.cc cluster/probe.cc
     cluster/remote_shell.cc cluster/restore.cc cluster/status.cc cluster/package.cc
-    cluster/restore_record.cc
+    cluster/restore_record.cc cluster/backup_check.cc
   HEADERS cluster/commands.h cluster/desired_state.h cluster/fleet.h cluster/probe.h
     cluster/package.h cluster/restore_record.h
-    cluster/remote_shell.h
-  DEPENDS etcdd_utl_cluster_plan etcdd_utl_init
+    cluster/remote_shell.h cluster/backup_check.h
+  DEPENDS etcdd_proto etcdd_utl_cluster_plan etcdd_utl_init
   PRIVATE_DEPENDS etcdd_backup_stream etcdd_client etcdd_datadir etcdd_membership etcdd_objects
-    etcdd_replay etcdd_stubs)
+    etcdd_replay etcdd_stubs etcdd_utl_checked_overview)
 
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc
@@ -83,12 +88,12 @@ etcdd_binary(NAME etcddutl
     migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc number_flags.cc
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc
     usage/quota.cc usage/rows.cc failover_command.cc undo/lost/lost_writes_command.cc
-    doctor/checked_overview.cc init/init_command.cc set_aside_command.cc help.cc restore_command.cc
+    init/init_command.cc set_aside_command.cc help.cc restore_command.cc
     cluster/cluster_command.cc
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
     etcdd_member etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport
     etcdd_utl etcdd_flags etcdd_utl_archive etcdd_host etcdd_rocks_backend etcdd_utl_init
-    etcdd_utl_cluster
+    etcdd_utl_cluster etcdd_utl_checked_overview
     etcdd_cli11 OpenSSL::Crypto)
 etcdd_define_version(etcddutl ${ETCDD_BUILD_VERSION})
 target_link_libraries(etcddutl PRIVATE etcdd_cpu_check)

@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "cmd/etcddutl/cluster/backup_check.h"
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/fleet.h"
 #include "cmd/etcddutl/cluster/package.h"
@@ -49,8 +50,11 @@ class Applier {
     while (true) {
       ETCDD_ASSIGN_OR_RETURN(const Reading reading, Read());
       const Step step = NextStep(reading.facts, allows_);
-      if (step.action == Action::kDone && AwaitsBackup(reading)) continue;
-      if (step.action == Action::kDone) return Finish(reading);
+      if (step.action == Action::kDone) {
+        const std::vector<BackupCheck> backups = fleet_.CheckBackups(reading);
+        if (AwaitsBackup(backups)) continue;
+        return Finish(reading, backups);
+      }
       if (step.action == Action::kRefuse)
         return Fail(reading, absl::FailedPreconditionError(step.text));
       if (options_.is_dry_run) return Approve(reading);
@@ -202,7 +206,6 @@ class Applier {
     if (step.action == kDeleteCopy) return Call(host, {"delete_copies", name, token});
     if (step.action == kRetire) return Call(host, {"retire", name, token});
     if (host.desired.IsRemoved()) return Call(host, {"record_changes", reading.facts.changes});
-    if (host.probe.HasOtherCredentials(host.desired)) with_new_credentials_.insert(name);
     return Install(step, host);
   }
 
@@ -273,55 +276,21 @@ class Applier {
     return cause;
   }
 
-  static bool LacksBaseBackup(const Reading& reading) {
-    const auto archives = [](const Host& host) { return host.probe.Has("base-backup"); };
-    return std::ranges::any_of(reading.hosts, archives) &&
-           std::ranges::none_of(reading.hosts, [&](const Host& host) {
-             return archives(host) && host.probe.Value("base-backup") != "0";
-           });
-  }
-
-  static const Host* FindBackupFault(const Reading& reading) {
-    const auto found = std::ranges::find_if(reading.hosts, [](const Host& host) {
-      return !host.desired.IsRemoved() && !host.probe.BackupFault().empty();
-    });
-    return found == reading.hosts.end() ? nullptr : &*found;
-  }
-
-  // After a change, a member needs a moment to try its archive. Returns true after a pause.
-  bool AwaitsBackup(const Reading& reading) {
-    const bool is_open =
-        FindBackupFault(reading) != nullptr || (has_started_ && LacksBaseBackup(reading));
-    if (!has_changed_ || !is_open) return false;
-    if (!backup_due_.has_value()) backup_due_ = clock_->Monotonic() + fleet_.short_timeout();
-    if (clock_->Monotonic() >= *backup_due_) return false;
+  // After a change, a member needs a moment to try its archive, and longer for a first base backup.
+  // Returns true after a pause.
+  bool AwaitsBackup(const std::vector<BackupCheck>& backups) {
+    using enum BackupCheck::Result;
+    const auto worst = std::ranges::max(backups, {}, &BackupCheck::result).result;
+    if (!has_changed_ || worst == kWorks) return false;
+    if (!backup_awaited_since_.has_value()) backup_awaited_since_ = clock_->Monotonic();
+    const absl::Duration limit = worst == kFails ? fleet_.short_timeout() : options_.timeout;
+    if (clock_->Monotonic() >= *backup_awaited_since_ + limit) return false;
     SayOnce("Wait until the backup works");
     Fleet::Pause();
     return true;
   }
 
-  // An idle member would try new credentials only with its next upload.
-  absl::Status CheckBackup(const Host& host) const {
-    const std::string& name = host.desired.name;
-    if (with_new_credentials_.contains(name) &&
-        host.probe.Setting("ETCD_BACKUP_URL").starts_with("s3:")) {
-      const auto listed = host.shell->Look({"check_archive"}, options_.timeout);
-      if (!listed.ok()) {
-        return absl::FailedPreconditionError(absl::StrCat(
-            name, " (", host.desired.host, ") cannot read its archive with the new credentials: ",
-            LastLines(std::string(listed.status().message())), ". All other steps are done"));
-      }
-      if (listed->empty())
-        Say("Warning: " + name + ": backup not checked, since it lacks etcddutl");
-    }
-    if (host.probe.HidesBackup()) {
-      Say(absl::StrCat("Warning: ", name, ": backup not checked, since its machine gets no ",
-                       "metrics over http. Check it with `etcddutl doctor`"));
-    }
-    return absl::OkStatus();
-  }
-
-  absl::Status Finish(const Reading& reading) const {
+  absl::Status Finish(const Reading& reading, const std::vector<BackupCheck>& backups) const {
     ETCDD_RETURN_IF_ERROR(RecordClients(reading));
     for (const std::string& name : unreached_removed_) {
       Say(absl::StrCat("Warning: the machine of the removed ", name, " did not answer, and may ",
@@ -350,16 +319,15 @@ class Applier {
       ETCDD_ASSIGN_OR_RETURN(const auto directory, fleet_.OpenDirectory());
       ETCDD_RETURN_IF_ERROR(directory.UpdateScripts());
     }
-    if (const Host* const host = FindBackupFault(reading)) {
+    const auto worst = std::ranges::max_element(backups, {}, &BackupCheck::result);
+    if (worst->result != BackupCheck::Result::kWorks) {
+      const DesiredMember& member =
+          reading.hosts[static_cast<size_t>(worst - backups.begin())].desired;
+      const bool may_be_slow = worst->result == BackupCheck::Result::kNotChecked;
       return absl::FailedPreconditionError(absl::StrCat(
-          host->desired.name, " (", host->desired.host, ") ", host->probe.BackupFault(),
-          ". All other steps are done. See `etcddutl doctor`"));
-    }
-    for (const Host& host : reading.hosts) {
-      if (!host.desired.IsRemoved()) ETCDD_RETURN_IF_ERROR(CheckBackup(host));
-    }
-    if (has_started_ && LacksBaseBackup(reading)) {
-      Say("Warning: the archive has no base backup yet. Check it later with `etcddutl doctor`");
+          member.name, " (", member.host, ") ", worst->fault,
+          ". All other steps are done. See `etcddutl doctor`",
+          may_be_slow ? ", or repeat the command with a longer --timeout" : ""));
     }
     Say(has_changed_ ? "The machines match the directory"
                      : "The machines match the directory. Nothing was changed");
@@ -377,10 +345,9 @@ class Applier {
   std::set<Key> taken_;                          // each step runs once, so a run always ends
   std::map<std::string, std::string> failures_;  // by peer URL
   std::set<std::string> said_;
-  std::set<std::string> with_new_credentials_;
   std::set<std::string> unreached_removed_;
   std::optional<absl::Duration> progress_at_;
-  std::optional<absl::Duration> backup_due_;
+  std::optional<absl::Duration> backup_awaited_since_;
   bool has_changed_ = false;
   bool has_started_ = false;
 };

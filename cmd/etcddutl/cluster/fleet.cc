@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <optional>
 #include <thread>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "cmd/etcddutl/confirm.h"
+#include "cmd/etcddutl/doctor/checked_overview.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/membership_log.h"
 #include "cmd/etcddutl/terminal.h"
@@ -26,17 +28,23 @@ namespace {
 
 using ClusterStub = etcdserverpb::Cluster::Stub;
 
-// As the administrator. A member that does not answer delays each reading by this time.
-absl::StatusOr<std::unique_ptr<client::Client>> NewClient(const Options& options,
-                                                          std::vector<std::string> endpoints) {
+const base::Clock& WorkstationClock() {
   static const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
+  return *clock;
+}
+
+// As the administrator. A member that does not answer delays each reading by a request's timeout,
+// which is that part of --timeout.
+absl::StatusOr<std::unique_ptr<client::Client>> NewClient(const Options& options,
+                                                          std::vector<std::string> endpoints,
+                                                          int timeout_part = 40) {
   const std::string folder = absl::StrCat(options.dir, "/", init::kAdminFolder, "/");
   client::ClientOptions client;
   client.endpoints = std::move(endpoints);
-  client.dial_timeout = client.request_timeout = std::max(options.timeout / 40, absl::Seconds(3));
+  client.dial_timeout = client.request_timeout = std::max(options.timeout / timeout_part, absl::Seconds(3));
   client.tls = {folder + init::kClientCertificate, folder + init::kClientKey,
                 folder + init::kCaCertificate};
-  return client::Client::Make(client, *clock);
+  return client::Client::Make(client, WorkstationClock());
 }
 
 // It prefers the others, since a member that removes itself may not reply.
@@ -48,6 +56,17 @@ std::vector<std::string> ServingEndpoints(const Reading& reading, const Host& la
   }
   urls.push_back(last.desired.client_url);
   return urls;
+}
+
+absl::StatusOr<v1::OverviewResponse> AskForDryRuns(const Options& options, const Reading& reading,
+                                                   const Host& last) {
+  // GetCheckedOverview waits for four of these timeouts.
+  constexpr int kTimeoutPart = 16;
+  ETCDD_ASSIGN_OR_RETURN(const auto client,
+                         NewClient(options, ServingEndpoints(reading, last), kTimeoutPart));
+  v1::OverviewResponse overview;
+  ETCDD_RETURN_IF_ERROR(GetCheckedOverview(*client, WorkstationClock(), &overview));
+  return overview;
 }
 
 bool HasPeerUrl(const etcdserverpb::Member& member, const std::string& url) {
@@ -345,6 +364,23 @@ absl::Status Fleet::RemoveMember(const Reading& reading, const Host& host) const
   request.set_id(host.member_id);
   etcdserverpb::MemberRemoveResponse response;
   return client->CallOnce(&ClusterStub::MemberRemove, request, &response);
+}
+
+std::vector<BackupCheck> Fleet::CheckBackups(const Reading& reading) const {
+  std::vector<BackupCheck> checks(reading.hosts.size());
+  std::optional<absl::StatusOr<v1::OverviewResponse>> overview;
+  for (size_t i = 0; i < checks.size(); ++i) {
+    const Host& host = reading.hosts[i];
+    if (host.desired.IsRemoved() || host.probe.Setting("ETCD_BACKUP_URL").empty()) continue;
+    // A dry run only reads.
+    if (host.probe.Has("unwritable-archive")) {
+      checks[i] = {BackupCheck::Result::kFails, "cannot write to the directory of its backup"};
+    } else if (reading.facts.machines[i].IsSettled()) {
+      if (!overview.has_value()) overview = AskForDryRuns(options_, reading, host);
+      checks[i] = BackupCheckOf(*overview, host.member_id);
+    }
+  }
+  return checks;
 }
 
 absl::Status Fleet::Failure(const Host& host, const std::string& cause) const {

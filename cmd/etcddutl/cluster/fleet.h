@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "cmd/etcddutl/cluster/backup_check.h"
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/desired_state.h"
 #include "cmd/etcddutl/cluster/last_seen.h"
@@ -65,6 +66,9 @@ class Fleet {
   // They ask the members that serve in `reading`.
   absl::Status AddLearner(const Reading& reading, const Host& host) const;
   absl::Status RemoveMember(const Reading& reading, const Host& host) const;
+  // Lets each member that is settled try its archive, for about short_timeout() at most. The
+  // results are in the order of the hosts.
+  std::vector<BackupCheck> CheckBackups(const Reading& reading) const;
 
   // For a login, and for a request that only looks.
   absl::Duration short_timeout() const { return options_.timeout / 4; }

@@ -101,19 +101,6 @@ std::string Probe::Version() const {
   return ForTerminal(Value(Has("running-version") ? "running-version" : "version"));
 }
 
-std::string Probe::BackupFault() const {
-  if (Has("unwritable-archive")) return "cannot write to the directory of its backup";
-  if (!Has("backup-condition")) return "";
-  return absl::StrCat("has a backup that does not work (", ForTerminal(Value("backup-condition")),
-                      ")");
-}
-
-bool Probe::HidesBackup() const { return !Setting("ETCD_BACKUP_URL").empty() && !Has("revision"); }
-
-bool Probe::HasOtherCredentials(const DesiredMember& member) const {
-  return Has(kStarted) && Differs(member, init::kBackupCredentials);
-}
-
 // A failover changes the bootstrap id, and a member that joins later gets the new one.
 bool Probe::IsLeftBehindBy(const Probe& other, const std::string& peer_url) const {
   using Stage = server::FailoverRecord::Stage;

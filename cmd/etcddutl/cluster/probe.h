@@ -43,12 +43,6 @@ class Probe {
   bool NeedsPackage(const std::string& package_hash) const;
   // Of the running program, or else of the installed one. Empty: there is none.
   std::string Version() const;
-  // What is wrong with the member's backup, as the rest of a sentence; or nothing.
-  std::string BackupFault() const;
-  // Whether the member has a backup, but no metrics that would show its faults.
-  bool HidesBackup() const;
-  // Whether the folder's S3 credentials would replace others.
-  bool HasOtherCredentials(const DesiredMember& member) const;
   // Whether a failover on the machine of `other` has removed this member, which has not rejoined.
   bool IsLeftBehindBy(const Probe& other, const std::string& peer_url) const;
   // Of the files that an older copy of the directory could replace.

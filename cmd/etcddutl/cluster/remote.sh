@@ -65,12 +65,9 @@ probe() {
   [ -z "$6" ] || as_member timeout -s KILL 3 test -w "$6" >/dev/null || echo unwritable-archive
   # In a container, root may lack the right to read the link.
   if [ -d "${running%/exe}" ]; then
-    own_condition="^etcdd_condition_since.*condition=\"(backup_(fails|damaged|not_restorable))\""
     metrics "$5" | sed -nE 's/^etcd_server_has_leader 1$/leader/p
       s/^etcd_debugging_mvcc_current_revision/revision/p
-      s/^etcdd_build_info\{version="(.*)"\} 1$/running-version \1/p
-      s/^etcdd_backup_last_base_timestamp_seconds/base-backup/p'"
-      s/$own_condition.*name=\"$1\".*/backup-condition \\1/p"
+      s/^etcdd_build_info\{version="(.*)"\} 1$/running-version \1/p'
   fi
   grep -qE '^[^#;]*(ETCD_(INITIAL_CLUSTER|LISTEN_(CLIENT|PEER)_URLS|CONFIG_FILE)=|--config-file)' \
     /etc/systemd/system/etcdd.service.d/*.conf && echo drop-in
@@ -88,13 +85,6 @@ probe() {
     echo "secret:$(printf %s "$line" | sha256sum | cut -c 1-64)"
   done
   true
-}
-
-# Reads the archive with the member's credentials. Prints nothing if it cannot try.
-check_archive() {
-  command -v etcddutl >/dev/null || return 0
-  etcddutl backup list --env-file $settings >/dev/null
-  echo checked
 }
 
 # Of the member's last start.

@@ -8,6 +8,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/time.h"
+#include "cmd/etcddutl/cluster/backup_check.h"
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/fleet.h"
 #include "cmd/etcddutl/cluster/plan.h"
@@ -25,7 +26,8 @@ const char* RoleText(const Machine& m, const Facts& facts) {
   return "none";
 }
 
-std::vector<std::string> DifferencesOf(const Machine& m, const Host& host) {
+std::vector<std::string> DifferencesOf(const Machine& m, const Host& host,
+                                       const BackupCheck& backup) {
   if (m.is_removed) {
     if (m.role != Role::kNone) return {"is removed, but still a member"};
     if (m.is_installed) return {"is removed, but still has the secrets"};
@@ -43,7 +45,7 @@ std::vector<std::string> DifferencesOf(const Machine& m, const Host& host) {
   if (!m.newer_files.empty())
     all.push_back("has " + m.newer_files + " from another copy of the directory");
   if (m.is_disabled) all.emplace_back("would not start after a reboot");
-  if (!host.probe.BackupFault().empty()) all.push_back(host.probe.BackupFault());
+  if (!backup.fault.empty()) all.push_back(backup.fault);
   if (!m.restart_cause.empty()) all.push_back("must restart for " + m.restart_cause);
   if (m.has_more_revocations) all.emplace_back("has revocations that the directory lacks");
   if (m.has_more_certificates)
@@ -65,18 +67,18 @@ absl::Status PrintStatus(const Options& options, bool is_json) {
 
   constexpr char kMemberRow[] = "%-12s %-20s %-16s %-8s %s\n";
   std::string text = absl::StrFormat(kMemberRow, "MEMBER", "ADDRESS", "VERSION", "ROLE", "STATE");
+  const std::vector<BackupCheck> backups = fleet.CheckBackups(reading);
   std::vector<std::string> members;
   for (size_t i = 0; i < facts.machines.size(); ++i) {
     const Machine& m = facts.machines[i];
     const Host& host = reading.hosts[i];
-    const std::vector<std::string> differences = DifferencesOf(m, host);
+    const std::vector<std::string> differences = DifferencesOf(m, host, backups[i]);
     if (m.is_removed && differences.empty()) continue;
     if (!differences.empty()) problems.push_back(m.name + " differs from the directory");
     const std::string version = host.probe.Value("version");
-    const char* const match = host.probe.HidesBackup() ? "matches; backup not checked" : "matches";
     absl::StrAppendFormat(&text, kMemberRow, m.name, host.desired.host,
                           version.empty() ? "-" : ForTerminal(version), RoleText(m, facts),
-                          differences.empty() ? match : absl::StrJoin(differences, "; "));
+                          differences.empty() ? "matches" : absl::StrJoin(differences, "; "));
     members.push_back(absl::StrCat(
         R"({"name":)", JsonText(m.name), R"(,"address":)", JsonText(host.desired.host),
         R"(,"version":)", version.empty() ? "null" : JsonText(version), R"(,"role":)",

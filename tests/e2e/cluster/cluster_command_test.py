@@ -1,10 +1,16 @@
 #!/usr/bin/env python3
 """`etcddutl cluster` on real members: what it refuses, and how it goes on after a failure."""
 
+import json
 import os
 import re
+import subprocess
 import unittest
 
+import relay
+import released
+import s3_mock
+import s3_servers
 from manual import cluster_case, machine, page
 
 APPLY = cluster_case.APPLY
@@ -164,6 +170,47 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         m1.do("chmod 500 /mnt/backups/etcd")
         for command in APPLY, "etcddutl cluster status":
             self.fails(command, "cannot write to the directory of its backup")
+
+    def test_each_run_checks_the_backup_anew(self):
+        self.desk, m1 = self.machine("desk"), self.machine("m1")
+        subprocess.run("ip link set lo up && ip address replace 10.0.0.200/24 dev hub", shell=True,
+                       check=True)
+        s3 = s3_mock.S3Mock()
+        self.addCleanup(s3.stop)
+        self.addCleanup(relay.Relay(9000, s3.port, host="10.0.0.200").close)
+        self.desk.write("keys", f"[default]\naws_access_key_id={s3_servers.ACCESS_KEY}\n"
+                                f"aws_secret_access_key={s3_servers.SECRET_KEY}\n")
+        # The check needs no metrics.
+        self.desk.do("etcddutl init m1=10.0.0.1 --set ETCD_LISTEN_METRICS_URLS= --backup-url "
+                     f"'{s3.url()}?endpoint=http://10.0.0.200:9000&style=path' "
+                     "--backup-credentials-file keys && touch etcdd.deb")
+        self.desk.do(r"""sed -i "s/'/\"/g" cluster/m1/etcdd.env""")  # for the stand-in of systemd
+        output = self.desk.do(f"{APPLY} --package etcdd.deb && etcddutl cluster status")
+        self.assertNotIn("not checked", output)
+
+        apply = APPLY + " --timeout 20s"
+        self.desk.do("sed -i s/secret_access_key=/\\&x/ cluster/m1/backup.credentials")
+        for command in apply, apply, "etcddutl cluster status":
+            self.fails(command, "has a backup that does not work")
+        self.desk.do(f"cp keys cluster/m1/backup.credentials && {APPLY}")
+
+        s3.choose = lambda request: s3_mock.HANG
+        self.fails(apply, "has a backup that could not be checked")
+        code, output = self.desk.run("etcddutl cluster status --timeout 20s -w json 2>/dev/null")
+        self.assertNotEqual(code, 0)
+        self.assertRegex(json.loads(output)["members"][0]["differences"][0], "has a backup that")
+        self.assertEqual(len(m1.servers()), 1)
+
+    def test_members_of_earlier_releases_with_a_backup(self):
+        self.mount_share()
+        self.desk = self.machine("desk")
+        for number, commit in enumerate(("1bfefc37", "74b16e77"), 1):
+            m = self.machine(f"m{number}")
+            for name in "etcdd", "etcddutl":
+                m.install_copy(name, released.program(commit, name))
+        self.desk.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2 --backup-url file:///mnt/backups/etcd")
+        self.desk.do(f"touch etcdd.deb && {APPLY} --package etcdd.deb && etcddutl cluster status")
+        self.desk.do(f"{NEW_SETTING} && {APPLY} --allow-downtime && etcddutl cluster status")
 
     def test_a_half_installed_machine(self):
         desk, _ = self.create(1)

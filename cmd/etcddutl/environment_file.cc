@@ -197,14 +197,17 @@ bool TakePlainLine(const std::string& line, const std::string& folder, Variables
 }
 
 // Whether the value is meant as it stands. Only a password may have a shell's special characters.
-bool IsLiteral(const std::string& name, const std::string& value) {
+// One that begins with $ is a variable if the rest has no small letter, or if `file` assigns it.
+bool IsLiteral(const std::string& name, const std::string& value, const Variables& file) {
   if (name != "ETCDCTL_USER" && name != "ETCDCTL_PASSWORD") {
     return value.find_first_of("$`;&|<>") == std::string::npos && !value.starts_with('~');
   }
   absl::string_view password = value;
   if (name == "ETCDCTL_USER") password.remove_prefix(value.find(':') + 1);
   const bool is_variable =
-      absl::ConsumePrefix(&password, "$") && IsName(password) && !absl::ascii_isdigit(password[0]);
+      absl::ConsumePrefix(&password, "$") && IsName(password) &&
+      !absl::ascii_isdigit(password[0]) &&
+      (std::ranges::none_of(password, absl::ascii_islower) || file.contains(std::string(password)));
   return !is_variable && !absl::StrContains(value, "$(") && !absl::StrContains(value, "${") &&
          !absl::StrContains(value, kClientPrefix) && std::ranges::count(value, '`') < 2;
 }
@@ -327,18 +330,10 @@ int DepthChange(const ShellLine& line, const std::vector<ShellLine>& file) {
          change({"for", "while", "until", "select"}, "done");
 }
 
-bool IsScript(std::string_view text) {
-  for (absl::string_view line : absl::StrSplit(absl::string_view(text.data(), text.size()), '\n')) {
-    line = absl::StripLeadingAsciiWhitespace(line);
-    if (absl::StartsWith(line, "export") || absl::StartsWith(line, "set -")) return true;
-  }
-  return text.starts_with("#!");
-}
-
 // Takes an assignment that only systemd reads. Returns false for any other line.
-bool TakeLiteral(const Statement& statement, Variables& variables) {
+bool TakeLiteral(const Statement& statement, const Variables& file, Variables& variables) {
   if (!statement.name.starts_with(kClientPrefix) || !IsName(statement.name) ||
-      !statement.value.has_value() || !IsLiteral(statement.name, *statement.value)) {
+      !statement.value.has_value() || !IsLiteral(statement.name, *statement.value, file)) {
     return false;
   }
   variables[statement.name] = *statement.value;
@@ -359,15 +354,30 @@ absl::Status OnlyForShell(const Statement& statement) {
 
 }  // namespace
 
+bool IsShellScript(std::string_view text) {
+  for (absl::string_view line : absl::StrSplit(absl::string_view(text.data(), text.size()), '\n')) {
+    line = absl::StripLeadingAsciiWhitespace(line);
+    if (absl::StartsWith(line, "export") || absl::StartsWith(line, "set -")) return true;
+  }
+  return text.starts_with("#!");
+}
+
+bool HasOnlyComments(std::string_view text) {
+  std::string lines(text);
+  std::ranges::replace(lines, '\0', '\n');
+  return StatementsOf(lines).empty();
+}
+
 absl::StatusOr<Variables> ParseClientFile(std::string_view text, const std::string& folder) {
   const std::string content = base::WithoutByteOrderMark(text);
-  const bool is_script = IsScript(content);
+  const bool is_script = IsShellScript(content);
   const std::vector<Statement> statements =
       is_script ? ScriptStatementsOf(content) : StatementsOf(content);
   if (!is_script) ETCDD_RETURN_IF_ERROR(CheckVersionsAgree(statements));
   std::vector<ShellLine> lines;
   lines.reserve(statements.size());
   for (const Statement& each : statements) lines.emplace_back(each.text);
+  const Variables assigned = InstalledVariables(content);
   Variables variables;
   int depth = 0;
   bool is_certain = true;  // that a shell runs the lines outside of blocks
@@ -375,7 +385,7 @@ absl::StatusOr<Variables> ParseClientFile(std::string_view text, const std::stri
     const Statement& each = statements[i];
     const ShellLine& line = lines[i];
     Variables next = variables;
-    if (TakePlainLine(each.text, folder, next) || TakeLiteral(each, next)) {
+    if (TakePlainLine(each.text, folder, next) || TakeLiteral(each, assigned, next)) {
       // A function may run after later lines, so even the present value may be a change.
       const bool is_in_block = depth > 0 && line.MayAssign() && absl::StrContains(each.text, '=');
       if (is_in_block || ((depth > 0 || !is_certain) && !HaveSameEffect(next, variables))) {

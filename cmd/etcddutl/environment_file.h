@@ -21,6 +21,12 @@ absl::StatusOr<std::map<std::string, std::string>> ParseEnvironmentFile(std::str
 // that is installed already.
 std::map<std::string, std::string> InstalledVariables(std::string_view text);
 
+// Whether overwriting the file loses nothing. Zero bytes, as after a power cut, count as empty.
+bool HasOnlyComments(std::string_view text);
+
+// Whether the file exports variables or has another sign of a shell's script.
+bool IsShellScript(std::string_view text);
+
 // The ETCDCTL_* variables of a client's file in `folder`, which may be for a shell or for systemd.
 // It refuses a line that may change them in a way that only a shell knows, and names its number.
 absl::StatusOr<std::map<std::string, std::string>> ParseClientFile(std::string_view text,

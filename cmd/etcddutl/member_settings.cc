@@ -265,16 +265,17 @@ absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI
   if (command.count("--env-file") == 0) return found;
   const auto path = command["--env-file"]->as<std::string>();
   ETCDD_ASSIGN_OR_RETURN(const std::string text, ReadEnvFile(path));
-  const auto variables = ParseEnvironmentFile(text);
-  if (!variables.ok()) return Mistake(path, variables.status().message());
+  // No systemd reads a client's script. A member's file is checked again by ReadSettings.
+  const absl::Status parsed = ParseEnvironmentFile(text).status();
+  if (!parsed.ok() && !IsShellScript(text)) return Mistake(path, parsed.message());
+  const auto variables = InstalledVariables(text);
   const auto sets = [&variables](const char* name) {
     return std::ranges::any_of(
-        *variables, [name](const auto& one) { return absl::StrContains(one.first, name); });
+        variables, [name](const auto& one) { return absl::StrContains(one.first, name); });
   };
   if (!sets("ETCDCTL_ENDPOINTS") && (sets("ETCD_") || !sets("ETCDCTL_"))) return found;
   // Some installers add etcdctl's variables to a member's file, for use on that machine only.
-  if (variables->contains("ETCD_ADVERTISE_CLIENT_URLS") ||
-      variables->contains("ETCD_CONFIG_FILE")) {
+  if (variables.contains("ETCD_ADVERTISE_CLIENT_URLS") || variables.contains("ETCD_CONFIG_FILE")) {
     return found;
   }
   std::error_code error;
@@ -282,7 +283,7 @@ absl::StatusOr<std::map<std::string, std::string>> ReadClientVariables(const CLI
       ParseClientFile(text, std::filesystem::canonical(path, error).parent_path().string());
   if (!of_client.ok()) return Mistake(path, of_client.status().message());
   // `undo` takes the archive from it.
-  if (const auto url = variables->find("ETCD_BACKUP_URL"); url != variables->end()) {
+  if (const auto url = variables.find("ETCD_BACKUP_URL"); url != variables.end()) {
     of_client->insert(*url);
   }
   return of_client;

@@ -75,7 +75,8 @@ TEST(ClientFile, ValuesAreThoseOfAShell) {
 }
 
 TEST(ClientFile, AFileForSystemdKeepsItsValues) {
-  for (const char* password : {"a&b", "a~b", "~a", "a;b", "a b", "it's", "a$b", "(a)", "a|<b>"}) {
+  for (const char* password :
+       {"a&b", "a~b", "~a", "a;b", "a b", "it's", "a$b", "(a)", "a|<b>", "$ecret"}) {
     const std::string user = std::string("root:") + password;
     EXPECT_EQ(ParseClientFile("; a comment\nETCDCTL_USER=" + user, "").value_or(Variables()),
               (Variables{{"ETCDCTL_USER", user}}));
@@ -91,7 +92,8 @@ TEST(ClientFile, WhatOnlyAShellKnowsIsRefusedWithItsLine) {
         "\nETCDCTL_A=~/a", "ETCDCTL_A=a\n. other.env", "if true; then\nETCDCTL_A=a\nfi",
         "ETCDCTL_A=a\nB=1; . other.env", "\nETCDCTL_USER=root:$PASSWORD", "\n: ${ETCDCTL_A:=a}",
         "\nETCDCTL_PASSWORD=$(cat a)", "\n[ -e a ] && ETCDCTL_A=a", "\n#\\\nETCDCTL_A=a",
-        "\nETCDCTL_A=a; export ETCDCTL_A"}) {
+        "\nETCDCTL_A=a; export ETCDCTL_A", "secret=a\nETCDCTL_USER=root:$secret",
+        "set -a\nETCDCTL_USER=root:$secret"}) {
     EXPECT_THAT(std::string(ParseClientFile(text, "").status().message()),
                 ::testing::HasSubstr("line 2"))
         << text;
@@ -121,6 +123,11 @@ TEST(ClientFile, HarmlessLinesAreAccepted) {
     EXPECT_EQ(ParseClientFile(text, "").value_or(Variables()), (Variables{{"ETCDCTL_A", "a"}}))
         << text;
   }
+}
+
+TEST(EnvironmentFile, AnythingButCommentsAndZeroBytesMayBeASetting) {
+  EXPECT_TRUE(HasOnlyComments(std::string("# A=1\n\n ; B\r\n\0\0", 15)));
+  for (const char* text : {"A=1", "# A\nB", "A='open"}) EXPECT_FALSE(HasOnlyComments(text)) << text;
 }
 
 TEST(EnvironmentFile, Utf16IsRefused) {

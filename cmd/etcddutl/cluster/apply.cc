@@ -194,8 +194,6 @@ class Applier {
     if (!taken_.insert(KeyOf(step)).second) {
       return absl::FailedPreconditionError("this step has had no lasting effect: " + step.text);
     }
-    const std::string& name = host.desired.name;
-    const std::string& token = reading.desired.token;
     if (step.action == kTakeRevocations) return TakeRevocations(host);
     if (step.action == kRevoke) {
       // A disk that hangs must not delay the other machines for long.
@@ -203,8 +201,11 @@ class Applier {
           .status();
     }
     if (step.action == kEnable) return Call(host, {"enable_member"});
-    if (step.action == kDeleteCopy) return Call(host, {"delete_copies", name, token});
-    if (step.action == kRetire) return Call(host, {"retire", name, token});
+    if (step.action == kDeleteCopy || step.action == kRetire) {
+      std::vector<std::string> words = host.probe.CopiedFolders(reading.desired.token);
+      words.insert(words.begin(), step.action == kRetire ? "retire" : "delete_copies");
+      return Call(host, std::move(words));
+    }
     if (host.desired.IsRemoved()) return Call(host, {"record_changes", reading.facts.changes});
     return Install(step, host);
   }
@@ -324,10 +325,10 @@ class Applier {
       const DesiredMember& member =
           reading.hosts[static_cast<size_t>(worst - backups.begin())].desired;
       const bool may_be_slow = worst->result == BackupCheck::Result::kNotChecked;
-      return absl::FailedPreconditionError(absl::StrCat(
-          member.name, " (", member.host, ") ", worst->fault,
-          ". All other steps are done. See `etcddutl doctor`",
-          may_be_slow ? ", or repeat the command with a longer --timeout" : ""));
+      return absl::FailedPreconditionError(
+          absl::StrCat(member.name, " (", member.host, ") ", worst->fault,
+                       ". All other steps are done. See `etcddutl doctor`",
+                       may_be_slow ? ", or repeat the command with a longer --timeout" : ""));
     }
     Say(has_changed_ ? "The machines match the directory"
                      : "The machines match the directory. Nothing was changed");

@@ -41,7 +41,8 @@ absl::StatusOr<std::unique_ptr<client::Client>> NewClient(const Options& options
   const std::string folder = absl::StrCat(options.dir, "/", init::kAdminFolder, "/");
   client::ClientOptions client;
   client.endpoints = std::move(endpoints);
-  client.dial_timeout = client.request_timeout = std::max(options.timeout / timeout_part, absl::Seconds(3));
+  client.dial_timeout = client.request_timeout =
+      std::max(options.timeout / timeout_part, absl::Seconds(3));
   client.tls = {folder + init::kClientCertificate, folder + init::kClientKey,
                 folder + init::kCaCertificate};
   return client::Client::Make(client, WorkstationClock());
@@ -198,8 +199,7 @@ absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Obstacles ob
     }
     auto output = host.shell->Look({"print_settings"}, short_timeout());
     if (output.ok()) {
-      output =
-          host.shell->Look(Probe(*output).Request(member, reading.desired.token), short_timeout());
+      output = host.shell->Look(Probe(*output).Request(member), short_timeout());
     }
     if (output.ok()) {
       host.probe = Probe(*output);

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/file_hashes.h"
@@ -69,8 +70,7 @@ std::string Probe::Setting(const std::string& variable) const {
   return VariablesOf(FileText(kPresent))[variable];
 }
 
-std::vector<std::string> Probe::Request(const DesiredMember& member,
-                                        const std::string& token) const {
+std::vector<std::string> Probe::Request(const DesiredMember& member) const {
   const auto setting_or = [this](const char* variable, const std::string& otherwise) {
     const std::string value = Setting(variable);
     return value.empty() ? otherwise : value;
@@ -81,16 +81,29 @@ std::vector<std::string> Probe::Request(const DesiredMember& member,
   // Without settings, the package's cluster of one has its metrics on the client port.
   return {"probe",
           member.name,
-          token,
           data,
           setting_or("ETCD_WAL_DIR", data + "/member/wal"),
           setting_or("ETCD_LISTEN_METRICS_URLS", "http://127.0.0.1:2379"),
           is_local ? archive->path : ""};
 }
 
+std::vector<std::string> Probe::CopiedFolders(const std::string& token) const {
+  std::vector<std::string> paths;
+  for (const auto& [key, value] : values_) {
+    absl::string_view encoded = key;
+    std::string path;
+    if (!absl::ConsumePrefix(&encoded, "copy:") || !absl::Base64Unescape(encoded, &path)) continue;
+    if (token.empty() || VariablesOf(FileText(key))["ETCD_INITIAL_CLUSTER_TOKEN"] != token)
+      continue;
+    paths.push_back(path);
+  }
+  return paths;
+}
+
 std::string Probe::ValuesForScript(const std::string& settings) const {
-  return "ETCDD_VALUES=" +
-         init::ValuesForScript(settings, FileText(init::kInstalledCopy), FileText(kStarted));
+  return "ETCDD_VALUES=" + init::ValuesForScript(settings, FileText(kPresent),
+                                                 FileText(init::kInstalledCopy),
+                                                 FileText(kStarted));
 }
 
 bool Probe::NeedsPackage(const std::string& package_hash) const {
@@ -279,7 +292,7 @@ void Probe::Describe(const DesiredMember& member, const DesiredState& desired,
   m.changes = init::CanonicalLog(FileText(init::kMembershipLog));
   m.service = ServiceOf(Value("state"), Value("substate"));
   m.has_data = Has("data");
-  m.has_copied_secrets = Has("copy");
+  m.has_copied_secrets = !CopiedFolders(desired.token).empty();
   m.has_leader = m.is_installed && Has("leader");
   m.awaits_restore = Has(".restore") && !FileText(".restore").ends_with(kRestoredLine);
 }

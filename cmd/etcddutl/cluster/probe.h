@@ -33,7 +33,9 @@ class Probe {
   std::string Setting(const std::string& variable) const;
 
   // The request `probe`. Call it on the output of `print_settings`.
-  std::vector<std::string> Request(const DesiredMember& member, const std::string& token) const;
+  std::vector<std::string> Request(const DesiredMember& member) const;
+  // The paths of the member's folders in home directories, if they are of the cluster with `token`.
+  std::vector<std::string> CopiedFolders(const std::string& token) const;
   // The variable ETCDD_VALUES for install.sh, as NAME=VALUE. `settings` is the folder's file.
   std::string ValuesForScript(const std::string& settings) const;
 

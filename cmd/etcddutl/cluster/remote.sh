@@ -26,18 +26,18 @@ metrics() {
 
 program_stamp() { stat -Lc '%i %s %Y' "$(command -v etcdd)"; }
 
-# copies NAME TOKEN: the member's folders that scp has left in a home directory. One that lies
-# beside ca is a part of the operator's directory.
-copies() {
-  for home in . ~root; do
-    [ ! -e "$home/ca" ] && [ -e "$home/$1/install.sh" ] &&
-      grep -qsF "TOKEN=${2:-none}" "$home/$1/etcdd.env" && echo "$home/$1"
+# print_copies NAME: the path and settings of that folder, if scp has left it in a home directory.
+# One that lies beside ca is a part of the operator's directory.
+print_copies() {
+  for copy in "./$1" ~root/"$1"; do
+    [ ! -e "${copy%/*}/ca" ] && [ -e "$copy/install.sh" ] && [ -f "$copy/etcdd.env" ] &&
+      echo "copy:$(printf %s "$copy" | base64 -w 0)" \
+        "$(head -c 65536 "$copy/etcdd.env" | base64 -w 0)"
   done
-  true
 }
 
-# probe NAME TOKEN DATA_DIR WAL_DIR METRICS_URLS ARCHIVE_DIR: prints a line "KEY VALUE" for each
-# fact. No secret file leaves the machine.
+# probe NAME DATA_DIR WAL_DIR METRICS_URLS ARCHIVE_DIR: prints a line "KEY VALUE" for each fact. No
+# secret file leaves the machine.
 probe() {
   set +e
   exec 2>/dev/null
@@ -56,22 +56,23 @@ probe() {
   [ "$path" = "${path% (deleted)}" ] ||
     [ "$(sha256sum <"$running")" = "$(sha256sum <"${path% (deleted)}")" ] || echo new-program
   sed -n "s/^\([0-9a-f]*\) $(program_stamp)\$/package \1/p" $package_record
-  ls "$4"/*.wal >/dev/null && echo data
+  ls "$3"/*.wal >/dev/null && echo data
   for file in failover bootstrap; do
-    path=$3/member/snap/etcdd.$file
+    path=$2/member/snap/etcdd.$file
     [ ! -e "$path" ] || echo "$file $(base64 -w 0 "$path")"
   done
   # A share may hang.
-  [ -z "$6" ] || as_member timeout -s KILL 3 test -w "$6" >/dev/null || echo unwritable-archive
+  [ -z "$5" ] || as_member timeout -s KILL 3 test -w "$5" >/dev/null || echo unwritable-archive
   # In a container, root may lack the right to read the link.
   if [ -d "${running%/exe}" ]; then
-    metrics "$5" | sed -nE 's/^etcd_server_has_leader 1$/leader/p
+    metrics "$4" | sed -nE 's/^etcd_server_has_leader 1$/leader/p
       s/^etcd_debugging_mvcc_current_revision/revision/p
       s/^etcdd_build_info\{version="(.*)"\} 1$/running-version \1/p'
   fi
+  # Drop-ins have the syntax of units, which etcddutl does not read. This takes no value from them.
   grep -qE '^[^#;]*(ETCD_(INITIAL_CLUSTER|LISTEN_(CLIENT|PEER)_URLS|CONFIG_FILE)=|--config-file)' \
     /etc/systemd/system/etcdd.service.d/*.conf && echo drop-in
-  [ -z "$(copies "$1" "$2")" ] || echo copy
+  print_copies "$1"
   print_settings
   cd /etc/etcdd || return 0
   for file in .installed.env .started.env .new-secrets .restore .applied.log membership.log \
@@ -114,19 +115,20 @@ revoke() {
   record $list "$1"
 }
 
-# The settings go last, because they show whose the other files are.
+# delete_copies FOLDER... The settings go last, because they show whose the other files are.
 delete_copies() {
-  copies "$1" "$2" | while read -r copy; do
+  for copy; do
     (cd "$copy" && rm -f peer.secret backup.key backup.credentials server.key etcdd.env)
   done
 }
 
-# So does the unit's copy of them. Old data would keep the machine from joining a cluster again.
+# retire FOLDER... Here too the settings go last, and so does the unit's copy of them. Old data
+# would keep the machine from joining a cluster again.
 retire() {
   # An install may have failed before the unit was there.
   stop_member || ! systemctl cat etcdd >/dev/null 2>&1 || return
   etcddutl set-aside --env-file $settings --yes || true
-  delete_copies "$1" "$2"
+  delete_copies "$@"
   rm -rf /etc/etcdd/*
   rm -f $settings
   rm -rf /etc/etcdd

@@ -14,8 +14,9 @@
 namespace etcdd::utl::init {
 
 // What an older copy of the directory could undo.
-inline constexpr std::array kReplaceableFiles = {
-    kMemberSettings, kCaCertificate, kServerCertificate, kPeerSecret, kBackupKey, kBackupCredentials};
+inline constexpr std::array kReplaceableFiles = {kMemberSettings,    kCaCertificate,
+                                                 kServerCertificate, kPeerSecret,
+                                                 kBackupKey,         kBackupCredentials};
 
 // SHA-256, in hexadecimal.
 std::string HashOfText(const std::string& text);

@@ -50,8 +50,9 @@ read_values() {
   [ -n "$values" ] || check_lines
 }
 
-# setting VARIABLE [FILE]. A machine that has no etcddutl yet, or one of 1.4.0 or earlier, gets the
-# value only from a line of the form that init writes.
+# setting VARIABLE [FILE]. Without $values, the script is run by hand on a machine that has no
+# etcddutl yet, or one of 1.4.0 or earlier. The checks must come before the package, so only then
+# sed and grep read the files. They know only lines of the form that init writes.
 setting() {
   file_of_value=${2-$folder/etcdd.env}
   if [ -n "$values" ]; then
@@ -63,17 +64,31 @@ setting() {
 }
 
 # The package's own file has only comments.
-has_settings() { grep -qs '^[[:space:]]*[^#;[:space:]]' $settings; }
+has_settings() {
+  if [ -n "$values" ]; then
+    [ "$(setting ONLY_COMMENTS $settings)" != yes ]
+  else
+    grep -qs '^[[:space:]]*[^#;[:space:]]' $settings
+  fi
+}
 
 # Prints 0 if the member does not run.
 member_process() { systemctl show --value --property MainPID etcdd; }
 
-check_folder() {
-  for file in etcdd.env ca.crt server.crt server.key $secrets backup.credentials; do
-    case $file in
-      backup.*) grep -q "^[A-Z_]*=/etc/etcdd/$file" "$folder/etcdd.env" || continue ;;
-    esac
+# check_files FILE...
+check_files() {
+  for file; do
     [ -s "$folder/$file" ] || fail "$folder/$file is missing or empty. Copy the whole folder again."
+  done
+}
+
+check_backup_files() {
+  for variable in ETCD_BACKUP_KEY_FILE AWS_SHARED_CREDENTIALS_FILE; do
+    path=$(setting $variable)
+    case $path in /etc/etcdd/backup.key | /etc/etcdd/backup.credentials)
+      check_files "${path##*/}"
+      ;;
+    esac
   done
 }
 
@@ -417,8 +432,9 @@ if [ -n "$package" ]; then
 elif ! $had_service; then
   fail "the service etcdd is not installed. Name the Debian package or the tarball."
 fi
-check_folder
+check_files etcdd.env ca.crt server.crt server.key peer.secret
 read_values
+check_backup_files
 name=$(setting ETCD_NAME)
 check_address
 targets=

@@ -194,15 +194,17 @@ absl::Status CheckLines(const std::string& text) {
   return absl::OkStatus();
 }
 
-std::string ValuesForScript(const std::string& of_folder, const std::string& installed,
-                            const std::string& started) {
-  std::string lines;
+std::string ValuesForScript(const std::string& of_folder, const std::string& present,
+                            const std::string& installed, const std::string& started) {
+  std::string lines =
+      absl::StrCat("etcdd ONLY_COMMENTS ", HasOnlyComments(present) ? "yes" : "no", "\n");
   for (const auto& [file, text] :
        {std::pair(kMemberSettings, &of_folder), std::pair(kInstalledCopy, &installed),
         std::pair(kStartedCopy, &started)}) {
     Variables variables = InstalledVariables(*text);
-    for (const char* name : {"ETCD_NAME", "ETCD_LISTEN_CLIENT_URLS", "ETCD_LISTEN_PEER_URLS",
-                             kMetricsUrls, "ETCD_BACKUP_URL"}) {
+    for (const char* name :
+         {"ETCD_NAME", "ETCD_LISTEN_CLIENT_URLS", "ETCD_LISTEN_PEER_URLS", kMetricsUrls,
+          "ETCD_BACKUP_URL", "ETCD_BACKUP_KEY_FILE", "AWS_SHARED_CREDENTIALS_FILE"}) {
       absl::StrAppend(&lines, file, " ", name, " ",
                       absl::StrReplaceAll(variables[name], {{"\n", " "}}), "\n");
     }

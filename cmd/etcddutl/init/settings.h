@@ -59,9 +59,10 @@ std::string ClientSettingsText(const std::string& endpoints);
 
 // What systemd takes from a member's file, written so that each release reads it.
 std::string PlainSettingsText(const std::string& text);
-// What install.sh needs of these three settings files, as lines `FILE VARIABLE VALUE`.
-std::string ValuesForScript(const std::string& of_folder, const std::string& installed,
-                            const std::string& started);
+// What install.sh needs of these settings files, as lines `FILE VARIABLE VALUE`. `present` is the
+// text of /etc/default/etcdd.
+std::string ValuesForScript(const std::string& of_folder, const std::string& present,
+                            const std::string& installed, const std::string& started);
 
 // Refuses lines that systemd would skip or misread.
 absl::Status CheckLines(const std::string& text);

@@ -199,7 +199,8 @@ absl::StatusOr<std::string> ValuesOfMachine(base::FileSystem& disk, const std::s
   absl::Status read = CheckLines(text);
   read.Update(ParseEnvironmentFile(text).status());
   if (!read.ok()) return BadInput(path, ": ", read.message());
-  return ValuesForScript(text, base::ReadFile(disk, Installed(kInstalledCopy)).value_or(""),
+  return ValuesForScript(text, base::ReadFile(disk, kInstalledSettings).value_or(""),
+                         base::ReadFile(disk, Installed(kInstalledCopy)).value_or(""),
                          base::ReadFile(disk, Installed(kStartedCopy)).value_or(""));
 }
 

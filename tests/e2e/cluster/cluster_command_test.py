@@ -233,6 +233,22 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do("rm cluster/*/membership.log")
         self.fails(APPLY, "membership.log")
 
+    def test_the_scripts_read_settings_as_systemd_does(self):
+        self.mount_share()
+        desk, m1 = self.create(1, "--backup-url file:///mnt/backups/etcd")
+        quote = r"""sed -i -E 's/^(.*(TOKEN|BACKUP_KEY_FILE))=(.*)/\1="\3"/' cluster/m1/etcdd.env"""
+        desk.do(f"{quote} && scp -r cluster/m1 m1:")
+        m1.do("mv m1/backup.key key")
+        self.fails("ssh m1 sh m1/install.sh", "backup.key is missing or empty")
+        m1.do("mv key m1/backup.key")
+        self.assertIn("Delete the copied secrets", desk.do(APPLY))
+        m1.do("test ! -e m1/peer.secret")
+
+        m1.do("echo ETCD_LOG_LEVEL=info >>/etc/default/etcdd")
+        self.fails(APPLY + " --allow-downtime", "has settings that this script did not install")
+        m1.do("echo '# only a comment' >/etc/default/etcdd")
+        desk.do(APPLY + " --allow-downtime")
+
     def test_a_cluster_of_one_grows_and_shrinks(self):
         desk, m1 = self.create(1)
         m2, m3 = self.machine("m2"), self.machine("m3")

@@ -282,6 +282,14 @@ class EnvFileTest(SettingsCase):
         self.assertIn("Cluster to change: " + self.m.endpoint, self.tool(*undo))
         self.assertEqual(self.client(self.m).value(b"/app/k"), b"first")
 
+    def test_a_client_file_that_has_one_meaning_is_accepted(self):
+        file = pathlib.Path(self.path("client.env"))
+        line = f"ETCDCTL_ENDPOINTS={self.m.endpoint}\n"
+        for text in f"# \\\n{line}export ETCDCTL_ENDPOINTS", line + "ETCDCTL_USER=root:$ecret":
+            with self.subTest(text):
+                file.write_text(text, "utf-8")
+                self.assertIn("/app/", self.tool("du", "--env-file", file))
+
     def test_undo_names_the_revisions_and_finds_the_archive(self):
         client = self.client(self.m)
         for number in range(9):

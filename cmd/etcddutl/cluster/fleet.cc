@@ -143,10 +143,11 @@ RemoteShell* Fleet::Connect(const DesiredMember& member, const DesiredState& des
   const absl::Status locked =
       shell->Lock(lock_faults_.empty() ? options_.timeout : absl::ZeroDuration());
   if (!absl::IsFailedPrecondition(locked)) return shell.get();
+  const std::string printed = LastLines(std::string(locked.message()));
   lock_faults_[shell.get()] = absl::StrCat(
       "another `etcddutl cluster` holds ", member.name, ". Try again when it has ended. On that ",
-      "machine, `lslocks` shows the shell that has locked /etc/default. ",
-      LastLines(std::string(locked.message())));
+      "machine, `lslocks` shows the shell that has locked /etc/default",
+      printed.empty() ? "" : ". ", printed);
   return shell.get();
 }
 

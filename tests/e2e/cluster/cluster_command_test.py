@@ -117,6 +117,14 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do(f"etcddutl init client app --dir old && {old}")
         self.assertIn("a key that is not revoked", desk.do(APPLY + " --overwrite --allow-downtime"))
 
+    def test_a_revocation_beside_a_held_lock(self):
+        desk, m1, m2 = self.create(2)
+        m2.start("flock /etc/default sleep 600")
+        m2.insist("! flock -n /etc/default true")
+        desk.do("etcddutl init client app && etcddutl init revoke app")
+        self.fails(APPLY + " --timeout 12s", "Update clients.crl on m1", "locked /etc/default.\n")
+        self.assertEqual(m1.do("cat /etc/etcdd/clients.crl"), desk.do("cat cluster/ca/clients.crl"))
+
     def test_a_copy_from_before_the_first_apply(self):
         desk, m1, m2 = self.machine("desk"), self.machine("m1"), self.machine("m2")
         self.desk = desk

@@ -114,6 +114,20 @@ std::string Probe::Version() const {
   return ForTerminal(Value(Has("running-version") ? "running-version" : "version"));
 }
 
+bool Probe::HasUntriedSettings() const {
+  init::Variables started = VariablesOf(FileText(kStarted));
+  const init::Variables present = VariablesOf(FileText(kPresent));
+  if (!Has(kStarted) || present == started) return false;
+  // A member that keeps exiting has a process for moments too.
+  if (Value("state") != "active" && !Has("revision")) return true;
+  const auto is_in_use = [this](const auto& variable) {
+    return Has("variable:" + init::HashOfText(variable.first + "=" + variable.second));
+  };
+  std::erase_if(started, [&present](const auto& each) { return present.contains(each.first); });
+  return present.empty() || !std::ranges::all_of(present, is_in_use) ||
+         std::ranges::any_of(started, is_in_use);
+}
+
 // A failover changes the bootstrap id, and a member that joins later gets the new one.
 bool Probe::IsLeftBehindBy(const Probe& other, const std::string& peer_url) const {
   using Stage = server::FailoverRecord::Stage;

@@ -45,6 +45,8 @@ class Probe {
   bool NeedsPackage(const std::string& package_hash) const;
   // Of the running program, or else of the installed one. Empty: there is none.
   std::string Version() const;
+  // Whether the settings have an edit with which the member has not started yet.
+  bool HasUntriedSettings() const;
   // Whether a failover on the machine of `other` has removed this member, which has not rejoined.
   bool IsLeftBehindBy(const Probe& other, const std::string& peer_url) const;
   // Of the files that an older copy of the directory could replace.

@@ -36,6 +36,14 @@ print_copies() {
   done
 }
 
+# print_environment /proc/PID: a hash of each NAME=VALUE, since a value may be a secret.
+print_environment() {
+  # shellcheck disable=SC2016
+  bash -c 'while IFS= read -r -d "" each; do
+      echo "variable:$(printf %s "$each" | sha256sum | cut -c 1-64)"
+    done' <"$1/environ"
+}
+
 # probe NAME DATA_DIR WAL_DIR METRICS_URLS ARCHIVE_DIR: prints a line "KEY VALUE" for each fact. No
 # secret file leaves the machine.
 probe() {
@@ -63,6 +71,9 @@ probe() {
   done
   # A share may hang.
   [ -z "$5" ] || as_member timeout -s KILL 3 test -w "$5" >/dev/null || echo unwritable-archive
+  # Someone may have edited the settings, and restarted the member by hand.
+  [ "$(sha256sum <$settings)" = "$(sha256sum </etc/etcdd/.started.env)" ] ||
+    print_environment "${running%/exe}"
   # In a container, root may lack the right to read the link.
   if [ -d "${running%/exe}" ]; then
     metrics "$4" | sed -nE 's/^etcd_server_has_leader 1$/leader/p

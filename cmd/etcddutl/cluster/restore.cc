@@ -20,7 +20,6 @@
 #include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/cluster/restore_plan.h"
 #include "cmd/etcddutl/cluster/restore_record.h"
-#include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/terminal.h"
@@ -62,9 +61,7 @@ RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe) {
                            !probe.Has("unfinished-package") &&
                            (m.has_data || probe.Has(".started.env"));
   described.has_settings = m.is_installed;
-  described.has_edited_settings =
-      probe.Has(init::kStartedCopy) && InstalledVariables(probe.FileText(init::kStartedCopy)) !=
-                                           InstalledVariables(probe.FileText("settings"));
+  described.has_edited_settings = probe.HasUntriedSettings();
   described.lacks_program = m.lacks_program;
   described.has_data = m.has_data;
   described.runs = m.service >= Service::kStarting;

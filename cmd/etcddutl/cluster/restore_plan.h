@@ -52,7 +52,7 @@ struct RestoreMachine {
   bool has_failed_step = false;  // of this --abort; `fault` has the cause
   bool is_installed = false;
   bool has_settings = false;         // of this cluster
-  bool has_edited_settings = false;  // since the last install
+  bool has_edited_settings = false;  // since the member's last start
   bool lacks_program = false;
   bool has_data = false;
   bool runs = false;

@@ -150,6 +150,16 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.assertIn("give a higher --raise-to", self.desk.do(RESTORE + " s.db"))
         self.assert_all_have("hello")
 
+    def test_an_edit_by_hand_counts_until_the_member_has_started_with_it(self):
+        desk, m1 = self.create(1)
+        desk.do(SAVE)
+        for edit in "/MIN_RETENTION/d", "$a ETCD_LOG_LEVEL=info":
+            m1.do(f"sed -i '{edit}' /etc/default/etcdd")
+            self.fails(RESTORE + " s.db", "may not start again")
+            m1.do("systemctl restart etcdd")
+            desk.do(RESTORE + " s.db")
+            self.assert_all_have("hello")
+
     def test_blank_machines(self):
         desk, *_ = self.create()
         desk.do(SAVE)

@@ -40,7 +40,7 @@ LogFacts LogFactsOf(const membership::Cluster& cluster) {
 }
 
 membership::LocalFacts LocalFactsOf(const membership::Cluster& cluster, const PeerIdentity& other) {
-  membership::LocalFacts facts{.is_only_voter = IsOnlyVoter(cluster),
+  membership::LocalFacts facts{.is_alone = IsOnlyVoter(cluster) && cluster.removed_ids().empty(),
                                .knows_other = cluster.IsRemoved(other.member_id)};
   for (const membership::Member& one : cluster.members()) {
     // A member that was replaced has a new id, and keeps its name.
@@ -57,10 +57,15 @@ membership::LocalFacts LocalFactsOf(const membership::Cluster& cluster, const Pe
 MeetingWatch::MeetingWatch(const Config* config, const RunParts* parts, LocalMember* server)
     : config_(*config), parts_(*parts), server_(server) {
   // The transport is in the middle of a request, so the server stops in a later iteration.
-  parts_.host->peer_client()->OnOtherHistory(lifetime_.Guard([this](const PeerIdentity& own,
-                                                                    const PeerIdentity& other) {
-    parts_.server.strand->Post(lifetime_.Guard([this, own, other] { OnConnection(own, other); }));
-  }));
+  parts_.host->peer_client()->OnOtherHistory(
+      lifetime_.Guard([this](const PeerIdentity& told, const PeerIdentity& other) {
+        parts_.server.strand->Post(lifetime_.Guard([this, to = told.to, other] {
+          if (server_->stopped()) return;
+          // What this member has told may be outdated, as when it has founded its cluster since.
+          const PeerIdentity own = parts_.host->peer_client()->IdentityFor(to);
+          if (IsOfOtherHistory(own, other)) OnConnection(own, other);
+        }));
+      }));
 }
 
 void MeetingWatch::Report(base::Conditions* out) const {
@@ -109,7 +114,7 @@ void MeetingWatch::OnSurvey(Survey peers) {
 }
 
 void MeetingWatch::OnConnection(const PeerIdentity& own, const PeerIdentity& other) {
-  if (server_->stopped() || other.activity != membership::Activity::kUntold) return;
+  if (other.activity != membership::Activity::kUntold) return;
   // Until the WAL is applied, the member list may lack peers that this member knows.
   if (!server_->ready() && server_->applied_index() < own.log_index) {
     early_peer_ = other;
@@ -136,7 +141,7 @@ std::optional<YieldMark> MeetingWatch::Meet(const PeerIdentity& own, const PeerI
   if (DecideMeeting(meeting) == membership::Verdict::kYield) {
     return YieldMark{
         other.to, meeting.own.has_writes && meeting.own.has_served,
-        absl::StrCat(local.is_only_voter ? "a cluster of one" : "a new cluster", ", but ", peer,
+        absl::StrCat(local.is_alone ? "a cluster of one" : "a new cluster", ", but ", peer,
                      " knows this member from another cluster: ", DescribeSides(meeting))};
   }
   // Without a quorum, a restored member never serves, but it may have the only copy of the data.

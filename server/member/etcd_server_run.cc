@@ -59,8 +59,12 @@ void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) 
       self.revision = store().revision();
       self.name_tag = membership::NameTag(own_.options.name);
       self.token_tag = own_.options.token_tag;
+      if (const membership::Member* own = cluster().member(self.member_id)) {
+        self.urls_tag = membership::UrlsTag(own->peer_urls);
+      }
       if (const membership::Member* listed = cluster().member(to)) {
         self.to_name_tag = membership::NameTag(listed->name);
+        self.to_urls_tag = membership::UrlsTag(listed->peer_urls);
       }
       if (ready() && self.revision == 1 && lessor().size() == 0 && auth().revision() <= 1) {
         self.data = membership::DataStatus::kUnused;

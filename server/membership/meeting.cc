@@ -56,9 +56,12 @@ Kinship KinshipOf(const PeerIdentity& own, const PeerIdentity& other, const Loca
       !(has_name && (has_id || match(own.token_tag, other.token_tag)))) {
     return kStranger;
   }
-  // Several voters without that member are somebody's choice, as after a new installation.
-  const bool may_be_accident = local.is_only_voter || local.lists_other;
-  return (has_id || has_name) && may_be_accident ? kSameMembers : kSameNames;
+  // Names such as "default" and the default token are too common to stop anybody.
+  const bool has_urls =
+      match(other.to_urls_tag, own.urls_tag) || match(own.to_urls_tag, other.urls_tag);
+  // Other voters than that member are somebody's choice, as after a new installation.
+  const bool may_be_accident = local.is_alone || local.lists_other;
+  return (has_id || (has_name && has_urls)) && may_be_accident ? kSameMembers : kSameNames;
 }
 
 const char* OriginText(Origin origin) {
@@ -123,7 +126,11 @@ Meeting MeetingOf(const PeerIdentity& own, const PeerIdentity& other, const Loca
   const bool has_named_this = IsChosen(meeting.other) && meeting.other.has_served &&
                               other.to_published == Published::kNo &&
                               other.to_name_tag == own.name_tag;
-  meeting.other.knows_other = other.to_published == Published::kYes || has_named_this;
+  // The restored snapshot may be of this very cluster, which then has the newer writes.
+  const bool may_be_source = meeting.own.has_writes &&
+                             static_cast<uint64_t>(own.revision) >= other.bootstrap.first_revision;
+  meeting.other.knows_other =
+      other.to_published == Published::kYes || (has_named_this && !may_be_source);
   return meeting;
 }
 

@@ -54,7 +54,7 @@ Verdict DecideMeeting(const Meeting& meeting);
 
 // What a running member knows about itself and about the sender of an identity.
 struct LocalFacts {
-  bool is_only_voter = false;
+  bool is_alone = false;     // it is the only voter, and no member was ever removed
   bool lists_other = false;  // by id or name, whether it has served or not
   bool knows_other = false;  // as in MeetingSide
 };

@@ -17,7 +17,7 @@ using IdState = BootstrapId::State;
 // if it seeks a cluster. A member that tells of its data sends 18, and one that knows its origin
 // or tells its name sends all.
 constexpr size_t kCommonFields = 9;
-constexpr size_t kAllFields = 23;
+constexpr size_t kAllFields = 25;
 using IdentityFields = std::array<uint64_t, kCommonFields>;
 
 // Field 1001 with 16 bytes, which are hex digits.
@@ -87,6 +87,12 @@ uint64_t NameTag(std::string_view name) {
   return name.empty() ? 0 : uint64_t{base::Crc32c(0, name)} + 1;
 }
 
+uint64_t UrlsTag(const std::vector<std::string>& urls) {
+  uint64_t sum = 0;
+  for (const std::string& url : urls) sum += NameTag(url);
+  return sum;
+}
+
 uint64_t TokenTag(std::string_view token) { return (base::Crc32c(0, token) & UINT16_MAX) + 1; }
 
 BootstrapId CommonBootstrapId(const std::vector<BootstrapId>& told) {
@@ -129,9 +135,10 @@ std::string EncodePeerIdentity(const PeerIdentity& identity) {
   absl::StrAppend(&text, " ", absl::Hex(identity.raft_term), " ", absl::Hex(identity.revision), " ",
                   absl::Hex(static_cast<uint64_t>(identity.data)));
   if (!tells_origin) return text;
-  for (const uint64_t one : {static_cast<uint64_t>(identity.bootstrap.origin),
-                             static_cast<uint64_t>(identity.bootstrap.began_at_seconds),
-                             identity.name_tag, identity.to_name_tag, identity.token_tag}) {
+  for (const uint64_t one :
+       {static_cast<uint64_t>(identity.bootstrap.origin),
+        static_cast<uint64_t>(identity.bootstrap.began_at_seconds), identity.name_tag,
+        identity.to_name_tag, identity.token_tag, identity.urls_tag, identity.to_urls_tag}) {
     absl::StrAppend(&text, " ", absl::Hex(one));
   }
   return text;
@@ -146,7 +153,8 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
   }
   const auto [cluster, member, to, state, value, revision, published, to_published, upgraded,
               activity, log_term, log_index, directory_id, proof, consent, raft_term, last_revision,
-              data, origin, began_at, name_tag, to_name_tag, token_tag] = fields;
+              data, origin, began_at, name_tag, to_name_tag, token_tag, urls_tag, to_urls_tag] =
+      fields;
   constexpr auto kPublishedMax = static_cast<uint64_t>(Published::kYes);
   if (count < kCommonFields || state > static_cast<uint64_t>(IdState::kKnown) ||
       published > kPublishedMax || to_published > kPublishedMax) {
@@ -172,7 +180,9 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
       data <= UINT8_MAX ? static_cast<DataStatus>(data) : DataStatus::kUntold,
       name_tag,
       to_name_tag,
-      token_tag};
+      token_tag,
+      urls_tag,
+      to_urls_tag};
 }
 
 PeerIdentity IdentityInHeaders(std::string_view identity_header, std::string_view cluster_header) {

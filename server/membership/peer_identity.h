@@ -129,12 +129,16 @@ struct PeerIdentity {
   uint64_t name_tag = 0;
   uint64_t to_name_tag = 0;
   uint64_t token_tag = 0;
+  uint64_t urls_tag = 0;
+  uint64_t to_urls_tag = 0;
 
   bool operator==(const PeerIdentity&) const = default;
 };
 
 // A checksum of a member's name; 0 only for the empty name.
 uint64_t NameTag(std::string_view name);
+// A checksum of a member's peer URLs, in any order; 0 only if there are none.
+uint64_t UrlsTag(const std::vector<std::string>& urls);
 // A checksum of --initial-cluster-token, too short to reveal it; never 0.
 uint64_t TokenTag(std::string_view token);
 

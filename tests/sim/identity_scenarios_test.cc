@@ -105,6 +105,24 @@ TEST_F(IdentityScenario, EmptyClusterThatHasYieldedWaitsAfterAPowerCutWithoutIts
   ExpectWaits(&member(1));
 }
 
+// A peer that has seen the founder publish answers a request that still says "founding".
+TEST_F(IdentityScenario, LateAnswerOfItsOwnClusterStopsNoFounder) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    SCOPED_TRACE(seed);
+    Found(seed);
+    ASSERT_NO_FATAL_FAILURE(AwaitOneId());
+    RunFor(absl::Seconds(2));
+    for (SimMember* const one : sim_->cluster().Active()) {
+      ASSERT_TRUE(one->ready());
+      base::Conditions conditions;
+      one->Report(&conditions);
+      for (const base::Condition& condition : conditions) {
+        EXPECT_NE(condition.kind, base::ConditionKind::kOtherCluster);
+      }
+    }
+  }
+}
+
 TEST_F(IdentityScenario, OldDiskStopsNoClusterInWhichItsMemberHasServed) {
   Start(3);
   CrashAll();

@@ -121,14 +121,20 @@ std::unique_ptr<SimNetwork::Endpoint> SimNetwork::Attach(SimMember* member, SimS
 
 // `from` dials the member `id`, and reaches `to`. Each end sees the other's identity header.
 void SimNetwork::ShowIdentities(Endpoint* from, raft::NodeId id, Endpoint* to) {
-  if (to == nullptr || to == from || from->pages_ == nullptr || to->pages_ == nullptr ||
-      !Connected(*from, *to) || to->member_->paused() || to->member_->ending()) {
+  if (from->pages_ == nullptr) return;
+  const membership::PeerIdentity caller = from->IdentityFor(id);
+  const membership::PeerIdentity earlier = std::exchange(from->dialled_as_[id], caller);
+  if (to == nullptr || to == from || to->pages_ == nullptr || !Connected(*from, *to) ||
+      to->member_->paused() || to->member_->ending()) {
     return;
   }
-  const membership::PeerIdentity caller = from->IdentityFor(id);
   const membership::PeerIdentity callee = to->IdentityFor(caller.member_id);
   to->NoteRefused(callee, caller);
   from->NoteRefused(caller, callee);
+  // The previous request may have been under way until now.
+  if (earlier.member_id == 0) return;
+  to->NoteRefused(callee, earlier);
+  from->NoteRefused(earlier, callee);
 }
 
 // A server tries to connect to the others all the time, also when it has nothing to say; one that

@@ -192,6 +192,7 @@ class SimNetwork::Endpoint final : public consensus::Transport, public server::P
   const uint64_t number_;  // tells the endpoints of one machine apart
   const absl::Duration started_;
   std::set<uint64_t> answered_by_;  // numbers of the endpoints to which a connection is kept
+  std::map<raft::NodeId, membership::PeerIdentity> dialled_as_;  // at its last dial of each peer
   membership::Activity activity_ = membership::Activity::kUntold;
   std::string refusal_ = "this member is starting";
   raft::NodeId id_ = raft::kNoNode;

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Two histories meet over real peer connections. tests/sim/operator has all combinations."""
 
+import time
 import unittest
 
 import api
@@ -10,6 +11,8 @@ from auto_case import AutoCase, kill, launch, side_by_side, wipe
 from doctor_case import names, utl
 
 YIELDS = "knows this member from another cluster"
+APART = "two clusters run, and this member goes on with its own data"
+SEVERAL_DIALS_SECONDS = 3  # a dial that stops nobody leaves no trace
 
 
 class EmptiedFirstMemberTest(AutoCase):
@@ -18,12 +21,16 @@ class EmptiedFirstMemberTest(AutoCase):
         first, = self.found(self.planned(1, state="new"))
         first.args += ["--initial-cluster", self.shop.initial_cluster()]
         for _ in range(2):
-            m = self.shop.joiner()
-            m.program = program or m.program
-            request = api.message("MemberAddRequest")(peerURLs=[m.peer_url])
-            self.ask(first, lambda client, request=request: client.MemberAdd(request, timeout=5))
-            self.await_ready(m.launch())
+            self.add_voter(first, program)
         return list(self.shop.members)
+
+    def add_voter(self, through, program=None):
+        m = self.shop.joiner()
+        m.program = program or m.program
+        request = api.message("MemberAddRequest")(peerURLs=[m.peer_url])
+        self.ask(through, lambda client: client.MemberAdd(request, timeout=5))
+        self.await_ready(m.launch())
+        return m
 
     def test_it_stops_serving_for_good_and_keeps_its_writes(self):
         first, *others = self.grown()
@@ -74,6 +81,46 @@ class EmptiedFirstMemberTest(AutoCase):
         self.ask(first, lambda client: client.put(b"own", b"v"))
         self.assertNotIn("other_cluster", names(self.report_where(lambda _: True, first)))
 
+    def test_a_stranger_with_its_name_and_token_but_another_peer_url_goes_on(self):
+        first, *_ = self.grown()
+        wipe(first)
+        url = f"http://localhost:{first.peer_port}"
+        first.args += ["--initial-advertise-peer-urls", url, "--initial-cluster", f"m0={url}"]
+        first.launch().wait_for_log(APART)
+        self.ask(first, lambda client: client.put(b"own", b"v"))
+
+    def test_a_new_installation_may_shrink_beside_a_forgotten_machine(self):
+        first, second, forgotten = self.grown()
+        wipe(first)
+        kill(forgotten)
+        self.shop.forget(second)
+        self.shop.members.remove(forgotten)
+        self.addCleanup(forgotten.stop)
+        self.await_ready(first.launch())
+        added = self.add_voter(first)
+        forgotten.launch()
+        first.wait_for_log(APART)
+        request = api.message("MemberRemoveRequest")(ID=self.listed(first)[added.peer_url][0])
+        self.ask(first, lambda client: client.MemberRemove(request, timeout=5))
+        first.kill()
+        first.launch().wait_for_log(APART)
+        self.ask(first, lambda client: client.put(b"own", b"v"))
+
+    def test_a_survivor_with_all_its_voters_again_leaves_the_old_machine_alone(self):
+        first, survivor, last = self.grown()
+        wipe(first, last)
+        survivor.kill()
+        survivor.args += ["--force-new-cluster"]
+        self.await_ready(survivor.launch())
+        self.shop.members[:] = [survivor]
+        for m in first, last:
+            self.addCleanup(m.stop)
+        for _ in range(2):
+            self.add_voter(survivor)
+        self.await_ready(first.launch())
+        time.sleep(SEVERAL_DIALS_SECONDS)
+        self.ask(first, lambda client: client.put(b"own", b"v"))
+
 
 class SwappedAddressesTest(AutoCase):
     def test_no_member_is_told_to_give_up_its_own_files(self):
@@ -110,7 +157,7 @@ class RestoredAloneTest(AutoCase):
         self.ask(first.launch(), lambda client: client.put(b"new", b"v"))
         launch(*stale)
         for m in first, stale[0]:
-            m.wait_for_log("two clusters run, and this member goes on with its own data")
+            m.wait_for_log(APART)
             self.report_where(lambda said: {"other_cluster", "two_clusters"} & {*names(said)}, m)
         first.kill()
         self.assertEqual(self.ask(first.launch(), lambda client: client.value(b"new")), b"v")

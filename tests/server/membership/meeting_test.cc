@@ -86,7 +86,8 @@ class DialTest : public ::testing::Test {
       .published = Published::kYes,
       .revision = 3,
       .name_tag = NameTag("a"),
-      .token_tag = TokenTag("shop")};
+      .token_tag = TokenTag("shop"),
+      .urls_tag = UrlsTag({"http://a:2380", "http://a:2381"})};
   PeerIdentity other_{.cluster_id = 7,
                       .member_id = 2,
                       .to = 1,
@@ -96,8 +97,10 @@ class DialTest : public ::testing::Test {
                       .revision = 12,
                       .name_tag = NameTag("b"),
                       .to_name_tag = NameTag("a"),
-                      .token_tag = TokenTag("shop")};
-  LocalFacts local_{.is_only_voter = true};
+                      .token_tag = TokenTag("shop"),
+                      .urls_tag = UrlsTag({"http://b:2380"}),
+                      .to_urls_tag = UrlsTag({"http://a:2381", "http://a:2380"})};
+  LocalFacts local_{.is_alone = true};
 };
 
 TEST_F(DialTest, TheSameClusterIdNeedsTheMembersIdOrName) {
@@ -121,8 +124,16 @@ TEST_F(DialTest, AnotherClusterIdNeedsTheNameAndTheToken) {
   EXPECT_EQ(Decide(), kServe);
 }
 
+TEST_F(DialTest, ANameAndATokenWithOtherPeerUrlsStopNobody) {
+  other_.cluster_id = 8;
+  other_.to = 9;
+  own_.urls_tag = UrlsTag({"http://elsewhere:2380"});
+  EXPECT_EQ(Decide(), kServe);
+  EXPECT_EQ(MeetingOf(own_, other_, local_).kinship, Kinship::kSameNames);
+}
+
 TEST_F(DialTest, AForgottenMachineStopsNoClusterOfSeveralThatDoesNotListIt) {
-  local_.is_only_voter = false;
+  local_.is_alone = false;
   EXPECT_EQ(Decide(), kServe);
   EXPECT_EQ(MeetingOf(own_, other_, local_).kinship, Kinship::kSameNames);
   local_.lists_other = true;
@@ -133,9 +144,20 @@ TEST_F(DialTest, ARestoredPeerKnowsItsListedMembersOnceItHasServed) {
   other_.to_published = Published::kNo;
   EXPECT_EQ(Decide(), kServe);
   other_.bootstrap.origin = kRestored;
+  other_.bootstrap.first_revision = 10;
   EXPECT_EQ(Decide(), kYield);
   other_.published = Published::kNo;
   EXPECT_EQ(Decide(), kServe);
+}
+
+TEST_F(DialTest, ARestoreThatOnlyListsAMemberDoesNotStopTheSourceOfItsSnapshot) {
+  other_.to_published = Published::kNo;
+  other_.bootstrap.origin = kRestored;
+  other_.bootstrap.first_revision = 3;
+  EXPECT_EQ(Decide(), kServe);
+  own_.revision = other_.bootstrap.first_revision = 1;
+  own_.data = DataStatus::kUnused;
+  EXPECT_EQ(Decide(), kYield);
 }
 
 TEST_F(DialTest, ADiskThatReturnsDoesNotYieldToAYoungerCluster) {

@@ -60,9 +60,7 @@ std::optional<membership::PeerIdentity> LeftoverWatch::IdentityFor(
   own.to_name_tag = membership::NameTag(listed.name);
   own.to_urls_tag = membership::UrlsTag(listed.peer_urls);
   const auto is_it = [&listed](const auto& urls) { return listed.HasAnyOf(urls); };
-  // Once all former members are replaced, their machines may be put to another use.
-  const bool lacks_members = server_->cluster().members().size() <= former_members_.size();
-  if (lacks_members && std::ranges::any_of(former_members_, is_it)) {
+  if (std::ranges::any_of(former_members_, is_it)) {
     own.to_published = membership::Published::kYes;
     return own;
   }

@@ -44,7 +44,8 @@ StartStep WaitAsYielded(const Config& config, const YieldMark& mark) {
               ". To join the others, ", Advice(Remedy::kJoinAgain, setup),
               "; if they have no quorum, first see ", kPageOnQuorumLoss,
               ". To serve this data instead, stop that cluster for good, ",
-              Advice(Remedy::kDeleteMark, setup)))};
+              Advice(Remedy::kDeleteMark, setup), ". If both clusters are to run, see ",
+              kPageOnTwoClusters))};
 }
 
 // nullopt: it is a locked directory of etcdd.

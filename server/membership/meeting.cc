@@ -58,7 +58,7 @@ Kinship KinshipOf(const PeerIdentity& own, const PeerIdentity& other, const Loca
   }
   // Names such as "default" and the default token are too common to stop anybody.
   const bool has_urls =
-      match(other.to_urls_tag, own.urls_tag) || match(own.to_urls_tag, other.urls_tag);
+      ShareUrl(other.to_urls_tag, own.urls_tag) || ShareUrl(own.to_urls_tag, other.urls_tag);
   // Other voters than that member are somebody's choice, as after a new installation.
   const bool may_be_accident = local.is_alone || local.lists_other;
   return (has_id || (has_name && has_urls)) && may_be_accident ? kSameMembers : kSameNames;
@@ -126,11 +126,7 @@ Meeting MeetingOf(const PeerIdentity& own, const PeerIdentity& other, const Loca
   const bool has_named_this = IsChosen(meeting.other) && meeting.other.has_served &&
                               other.to_published == Published::kNo &&
                               other.to_name_tag == own.name_tag;
-  // The restored snapshot may be of this very cluster, which then has the newer writes.
-  const bool may_be_source = meeting.own.has_writes &&
-                             static_cast<uint64_t>(own.revision) >= other.bootstrap.first_revision;
-  meeting.other.knows_other =
-      other.to_published == Published::kYes || (has_named_this && !may_be_source);
+  meeting.other.knows_other = other.to_published == Published::kYes || has_named_this;
   return meeting;
 }
 

@@ -18,6 +18,7 @@ using IdState = BootstrapId::State;
 // or tells its name sends all.
 constexpr size_t kCommonFields = 9;
 constexpr size_t kAllFields = 25;
+constexpr int kUrlBits = 16;
 using IdentityFields = std::array<uint64_t, kCommonFields>;
 
 // Field 1001 with 16 bytes, which are hex digits.
@@ -88,9 +89,20 @@ uint64_t NameTag(std::string_view name) {
 }
 
 uint64_t UrlsTag(const std::vector<std::string>& urls) {
-  uint64_t sum = 0;
-  for (const std::string& url : urls) sum += NameTag(url);
-  return sum;
+  uint64_t tag = 0;
+  for (const std::string& url : urls) {
+    tag = tag << kUrlBits | (base::Crc32c(0, url) % UINT16_MAX + 1);
+  }
+  return tag;
+}
+
+bool ShareUrl(uint64_t a, uint64_t b) {
+  for (; a != 0; a >>= kUrlBits) {
+    for (uint64_t rest = b; rest != 0; rest >>= kUrlBits) {
+      if ((a & UINT16_MAX) == (rest & UINT16_MAX)) return true;
+    }
+  }
+  return false;
 }
 
 uint64_t TokenTag(std::string_view token) { return (base::Crc32c(0, token) & UINT16_MAX) + 1; }

@@ -137,8 +137,10 @@ struct PeerIdentity {
 
 // A checksum of a member's name; 0 only for the empty name.
 uint64_t NameTag(std::string_view name);
-// A checksum of a member's peer URLs, in any order; 0 only if there are none.
+// A checksum of 16 bits for each of a member's last four peer URLs.
 uint64_t UrlsTag(const std::vector<std::string>& urls);
+// Whether two such tags have a URL in common.
+bool ShareUrl(uint64_t a, uint64_t b);
 // A checksum of --initial-cluster-token, too short to reveal it; never 0.
 uint64_t TokenTag(std::string_view token);
 

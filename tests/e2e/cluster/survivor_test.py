@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Two histories meet over real peer connections. tests/sim/operator has all combinations."""
 
-import time
+import os
 import unittest
 
 import api
@@ -12,7 +12,6 @@ from doctor_case import names, utl
 
 YIELDS = "knows this member from another cluster"
 APART = "two clusters run, and this member goes on with its own data"
-SEVERAL_DIALS_SECONDS = 3  # a dial that stops nobody leaves no trace
 
 
 class EmptiedFirstMemberTest(AutoCase):
@@ -71,6 +70,12 @@ class EmptiedFirstMemberTest(AutoCase):
         survivor.args += ["--force-new-cluster"]
         self.await_ready(survivor.launch())
         self.assert_waits(first.launch(), YIELDS)
+        self.assert_waits(first, "If both clusters are to run")
+        kill(first, survivor)
+        survivor.args[-1:] = ["--initial-cluster", self.shop.initial_cluster([survivor])]
+        self.await_ready(survivor.launch())
+        os.remove(first.data_dir + "/member/snap/etcdd.yielded")
+        self.ask(first.launch(), lambda client: client.put(b"own", b"v"))
 
     def test_a_stranger_at_its_address_goes_on(self):
         first, *_ = self.grown()
@@ -104,21 +109,6 @@ class EmptiedFirstMemberTest(AutoCase):
         self.ask(first, lambda client: client.MemberRemove(request, timeout=5))
         first.kill()
         first.launch().wait_for_log(APART)
-        self.ask(first, lambda client: client.put(b"own", b"v"))
-
-    def test_a_survivor_with_all_its_voters_again_leaves_the_old_machine_alone(self):
-        first, survivor, last = self.grown()
-        wipe(first, last)
-        survivor.kill()
-        survivor.args += ["--force-new-cluster"]
-        self.await_ready(survivor.launch())
-        self.shop.members[:] = [survivor]
-        for m in first, last:
-            self.addCleanup(m.stop)
-        for _ in range(2):
-            self.add_voter(survivor)
-        self.await_ready(first.launch())
-        time.sleep(SEVERAL_DIALS_SECONDS)
         self.ask(first, lambda client: client.put(b"own", b"v"))
 
 

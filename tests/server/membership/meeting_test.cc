@@ -124,12 +124,14 @@ TEST_F(DialTest, AnotherClusterIdNeedsTheNameAndTheToken) {
   EXPECT_EQ(Decide(), kServe);
 }
 
-TEST_F(DialTest, ANameAndATokenWithOtherPeerUrlsStopNobody) {
+TEST_F(DialTest, ANameAndATokenNeedOneCommonPeerUrl) {
   other_.cluster_id = 8;
   other_.to = 9;
   own_.urls_tag = UrlsTag({"http://elsewhere:2380"});
   EXPECT_EQ(Decide(), kServe);
   EXPECT_EQ(MeetingOf(own_, other_, local_).kinship, Kinship::kSameNames);
+  own_.urls_tag = UrlsTag({"http://a:2380", "http://elsewhere:2380"});
+  EXPECT_EQ(Decide(), kYield);
 }
 
 TEST_F(DialTest, AForgottenMachineStopsNoClusterOfSeveralThatDoesNotListIt) {
@@ -144,20 +146,9 @@ TEST_F(DialTest, ARestoredPeerKnowsItsListedMembersOnceItHasServed) {
   other_.to_published = Published::kNo;
   EXPECT_EQ(Decide(), kServe);
   other_.bootstrap.origin = kRestored;
-  other_.bootstrap.first_revision = 10;
   EXPECT_EQ(Decide(), kYield);
   other_.published = Published::kNo;
   EXPECT_EQ(Decide(), kServe);
-}
-
-TEST_F(DialTest, ARestoreThatOnlyListsAMemberDoesNotStopTheSourceOfItsSnapshot) {
-  other_.to_published = Published::kNo;
-  other_.bootstrap.origin = kRestored;
-  other_.bootstrap.first_revision = 3;
-  EXPECT_EQ(Decide(), kServe);
-  own_.revision = other_.bootstrap.first_revision = 1;
-  own_.data = DataStatus::kUnused;
-  EXPECT_EQ(Decide(), kYield);
 }
 
 TEST_F(DialTest, ADiskThatReturnsDoesNotYieldToAYoungerCluster) {

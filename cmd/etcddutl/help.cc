@@ -100,9 +100,10 @@ void ArrangeHelp(CLI::App& app) {
   app.footer(
       "Each command has its own --help. Only these show their plan and ask before they change\n"
       "data: restore, undo, cluster apply, cluster restore, backup delete-timeline and\n"
-      "migrate-cluster --finish. quota set asks before it raises the feature level.\n"
-      "--yes skips the question. The others act at once, also failover, backup prune and\n"
-      "snapshot restore. Try --dry-run first where a command has it.");
+      "migrate-cluster --finish. quota set asks before it raises the feature level, and\n"
+      "backup prune before it deletes a whole --timeline. --yes skips the question. The\n"
+      "others act at once, also failover, backup prune --retention and snapshot restore.\n"
+      "Try --dry-run first where a command has it.");
 }
 
 }  // namespace etcdd::utl

@@ -173,6 +173,7 @@ absl::StatusOr<server::Config> ConfigOf(cmd::ParsedFlags parsed, const std::stri
 bool AreOfMember(const std::vector<std::string>& names) {
   int lead = 0;
   for (const std::string& name : names) {
+    if (name.starts_with("endpoint")) return false;
     if (name == "cert-file" || name == "key-file" || name == "trusted-ca-file") continue;
     lead += cmd::FindFlag(name) != nullptr || name.ends_with("-transport-security") ? 1 : -1;
   }
@@ -186,9 +187,8 @@ std::vector<std::string> FlagNamesIn(const std::map<std::string, std::string>& v
     if (!absl::ConsumePrefix(&rest, "ETCD_") || value.empty()) continue;
     std::string name = absl::AsciiStrToLower(absl::StrReplaceAll(rest, {{"_", "-"}}));
     // Installers add variables of their own. Only one with an address hints at another cluster.
-    if (cmd::FindFlag(name) != nullptr || absl::StrContains(value, ':')) {
-      names.push_back(std::move(name));
-    }
+    const bool has_address = absl::StrContains(value, ':') && !absl::StrContains(name, "image");
+    if (cmd::FindFlag(name) != nullptr || has_address) names.push_back(std::move(name));
   }
   return names;
 }

@@ -431,6 +431,10 @@ class Simulation {
       run.allows.overwriting = true;
       return;
     }
+    if (step.text.find("as when its disk is not mounted") != std::string::npos) {
+      run.allows.unreachable = true;
+      return;
+    }
     ASSERT_TRUE(step.text.ends_with("Replace it as docs/membership.md shows")) << step.text;
     At(std::stoi(step.peer_url)).has_data = false;
   }
@@ -483,6 +487,27 @@ TEST(ClusterPlanTest, OnlyAFlagStartsMembersWhileAMachineIsOutOfReach) {
     EXPECT_EQ(NextStep(facts, {.unreachable = true}).text,
               "Start m1 (10.0.0.1, from 1.3.0 to 1.4.0)");
   }
+}
+
+TEST(ClusterPlanTest, NoFlagStartsAMemberThatAFailoverHasRemoved) {
+  Facts facts = StoppedMemberAndLostMachine();
+  Machine survivor = facts.machines[0];
+  survivor.name = survivor.peer_url = "m5";
+  survivor.has_failed_over = true;
+  survivor.service = Service::kFailing;
+  facts.machines[0].is_left_behind = true;
+  facts.machines.push_back(survivor);
+  for (const Step& step : Plan(facts, {.unreachable = true})) EXPECT_NE(step.peer_url, "m1");
+}
+
+TEST(ClusterPlanTest, OnlyAFlagStartsADisabledMemberWhileTheDataOfAnotherIsMissing) {
+  Facts facts = StoppedMemberAndLostMachine();
+  facts.machines[1].fault.clear();
+  facts.machines[1].is_installed = true;
+  EXPECT_EQ(NextStep(facts, {}).action, Action::kStart);
+  facts.machines[0].is_disabled = true;
+  EXPECT_TRUE(NextStep(facts, {}).text.ends_with("add --ignore-unreachable"));
+  EXPECT_EQ(NextStep(facts, {.unreachable = true}).action, Action::kStart);
 }
 
 TEST(ClusterPlanTest, AnObstacleAllowsOnlyRevocations) {

@@ -78,6 +78,7 @@ class Applier {
   // Adds what only this run knows.
   absl::StatusOr<Reading> Read() {
     ETCDD_ASSIGN_OR_RETURN(Reading reading, fleet_.ReadForRevocations());
+    reading.facts.directory_failure = directory_failure_;
     for (size_t i = 0; i < reading.hosts.size(); ++i) {
       Machine& m = reading.facts.machines[i];
       if (m.is_removed && !m.IsReached()) unreached_removed_.insert(m.name);
@@ -137,7 +138,11 @@ class Applier {
                     absl::StrCat("the cluster still says \"", changed.message(), "\""));
     } else if (const absl::Status done = Change(step, host, reading); !done.ok()) {
       if (!step.ChangesOnlyFiles()) return ErrorOf(host, done);
-      failures_[step.peer_url] = std::string(ErrorOf(host, done).message());
+      if (step.action == Action::kTakeRevocations) {
+        directory_failure_ = absl::StrCat("cannot update the directory: ", done.message());
+      } else {
+        failures_[step.peer_url] = std::string(ErrorOf(host, done).message());
+      }
       return absl::OkStatus();
     }
     has_changed_ = true;
@@ -258,13 +263,16 @@ class Applier {
 
   // Tells the machines of new client certificates, so that every copy of the directory learns them.
   absl::Status RecordClients(const Reading& reading) const {
-    const std::string clients = reading.desired.record.ClientsText();
     absl::Status all;
     for (size_t i = 0; i < reading.hosts.size() && !options_.is_dry_run; ++i) {
       const Machine& m = reading.facts.machines[i];
       const Host& host = reading.hosts[i];
-      if (!m.is_installed || m.has_more_certificates) continue;
-      if (host.probe.FileText(kIssuedClients) == clients) continue;
+      if (!m.is_installed) continue;
+      const std::string present = host.probe.FileText(kIssuedClients);
+      init::Record both = reading.desired.record;
+      both.AddClients(present);
+      const std::string clients = both.ClientsText();
+      if (clients == present) continue;
       const absl::Status done = Call(host, {"record_clients", clients});
       if (!done.ok()) all.Update(ErrorOf(host, done));
     }
@@ -274,7 +282,17 @@ class Applier {
   // A machine that is down must not keep the others from learning of a renewal.
   absl::Status Fail(const Reading& reading, const absl::Status& cause) const {
     RecordClients(reading).IgnoreError();
+    WarnOfCertificates(reading);
     return cause;
+  }
+
+  void WarnOfCertificates(const Reading& reading) const {
+    for (const CertificateState& each : reading.desired.certificates) {
+      if (each.has_other_key) Say("Warning: " + OtherKeyText(each.name));
+      if (!each.ExpiresSoon(clock_->Wall())) continue;
+      Say(absl::StrCat("Warning: the certificate of ", each.name, " expires within 30 days, or ",
+                       "has expired. See `etcddutl cluster status`"));
+    }
   }
 
   // After a change, a member needs a moment to try its archive, and longer for a first base backup.
@@ -310,15 +328,16 @@ class Applier {
       }
       if (!done.ok()) return ErrorOf(host, done);
     }
-    for (const CertificateState& each : reading.desired.certificates) {
-      if (each.has_other_key) Say("Warning: " + OtherKeyText(each.name));
-      if (!each.ExpiresSoon(clock_->Wall())) continue;
-      Say(absl::StrCat("Warning: the certificate of ", each.name, " expires within 30 days, or ",
-                       "has expired. See `etcddutl cluster status`"));
-    }
+    WarnOfCertificates(reading);
     if (!options_.is_dry_run) {  // for those who also run a folder's script
       ETCDD_ASSIGN_OR_RETURN(const auto directory, fleet_.OpenDirectory());
       ETCDD_RETURN_IF_ERROR(directory.UpdateScripts());
+    }
+    for (const Machine& m : reading.facts.machines) {
+      if (m.missing_files.empty()) continue;
+      return absl::FailedPreconditionError(
+          absl::StrCat(m.name, " (", m.address, ") would not start again, because it lacks ",
+                       m.missing_files, ". All other steps are done. Put that back"));
     }
     const auto worst = std::ranges::max_element(backups, {}, &BackupCheck::result);
     if (worst->result != BackupCheck::Result::kWorks) {
@@ -345,6 +364,7 @@ class Applier {
   std::set<Key> approved_;
   std::set<Key> taken_;                          // each step runs once, so a run always ends
   std::map<std::string, std::string> failures_;  // by peer URL
+  std::string directory_failure_;
   std::set<std::string> said_;
   std::set<std::string> unreached_removed_;
   std::optional<absl::Duration> progress_at_;

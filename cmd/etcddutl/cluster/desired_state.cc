@@ -16,9 +16,14 @@
 namespace etcdd::utl::cluster {
 namespace {
 
-absl::StatusOr<DesiredMember> ReadFolder(const init::ClusterDirectory& directory,
-                                         const init::MemberSettings& settings) {
+DesiredMember ReadFolder(const init::ClusterDirectory& directory,
+                         const init::MemberSettings& settings, absl::Status& fault) {
   DesiredMember member;
+  const auto read = [&](const char* file) {
+    const absl::StatusOr<std::string> text = directory.Read(base::JoinPath(member.name, file));
+    fault.Update(text.status());
+    member.folder[file] = text.value_or("");
+  };
   member.name = settings.member.name;
   member.host = settings.member.host.text;
   member.peer_url = settings.config.initial_advertise_peer_urls[0].ToString();
@@ -26,12 +31,12 @@ absl::StatusOr<DesiredMember> ReadFolder(const init::ClusterDirectory& directory
   member.is_standby = settings.member.is_standby;
   for (const char* file : {init::kMemberSettings, init::kCaCertificate, init::kServerCertificate,
                            init::kServerKey, init::kPeerSecret}) {
-    ETCDD_ASSIGN_OR_RETURN(member.folder[file], directory.Read(base::JoinPath(member.name, file)));
+    read(file);
   }
   for (const char* file : {init::kRevocationList, init::kBackupKey, init::kBackupCredentials}) {
     const std::string path = base::JoinPath(member.name, file);
     if (!directory.Has(path)) continue;
-    ETCDD_ASSIGN_OR_RETURN(member.folder[file], directory.Read(path));
+    read(file);
     if (path.ends_with(init::kRevocationList)) member.revocation_list = member.folder[file];
   }
   member.revoked = init::SerialsInList(member.revocation_list);
@@ -85,16 +90,13 @@ absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& dire
   state.token = model.initial_cluster_token;
   auto changes = init::LastChangeByUrl(state.changes);
   for (const init::MemberSettings& settings : directory.members()) {
-    absl::StatusOr<DesiredMember> read = ReadFolder(directory, settings);
-    fault.Update(read.status());
-    if (!read.ok()) continue;
-    DesiredMember& member = *read;
+    DesiredMember member = ReadFolder(directory, settings, fault);
     if (!state.changes.empty()) member.folder[init::kMembershipLog] = state.changes;
     const auto change = changes.extract(member.peer_url);
     member.was_added = !change.empty() && change.mapped().is_addition;
     state.members.push_back(std::move(member));
   }
-  if (state.members.empty()) return fault;
+  state.has_ca_key = directory.Has(base::JoinPath(init::kCaFolder, init::kCaKey));
   for (const auto& [peer_url, change] : changes) {
     const auto url = server::ParseUrl(peer_url);
     const auto host = init::ParseHost(url.ok() ? url->host : "");

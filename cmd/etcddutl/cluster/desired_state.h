@@ -49,12 +49,14 @@ struct DesiredState {
   std::string rotation;  // the last step of a rotation that has not finished, or empty
   std::vector<CertificateState> certificates;
   init::Record record;
+  bool has_ca_key = false;
 };
 
 // Says what CertificateState::has_other_key means, and what to do.
 std::string OtherKeyText(const std::string& name);
 
-// Leaves out the members whose folders are missing or incomplete, and updates `fault` with that.
+// Updates `fault` if a member's folder is missing or incomplete. The result then serves only for
+// revocations.
 absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& directory,
                                               absl::Status& fault);
 

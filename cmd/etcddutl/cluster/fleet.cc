@@ -384,6 +384,15 @@ std::vector<BackupCheck> Fleet::CheckBackups(const Reading& reading) const {
   return checks;
 }
 
+bool Fleet::MayHaveUsedAuth(const Reading& reading) const {
+  const auto client = NewClient(options_, ServingEndpoints(reading, reading.hosts.front()));
+  if (!client.ok()) return true;
+  etcdserverpb::AuthStatusResponse response;
+  const absl::Status asked = (*client)->Call(&etcdserverpb::Auth::Stub::AuthStatus,
+                                             etcdserverpb::AuthStatusRequest(), &response);
+  return !asked.ok() || response.authrevision() > 1;
+}
+
 absl::Status Fleet::Failure(const Host& host, const std::string& cause) const {
   const std::string last =
       LastLines(host.shell->Look({"last_error"}, short_timeout()).value_or(""));

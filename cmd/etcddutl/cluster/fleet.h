@@ -70,6 +70,9 @@ class Fleet {
   // results are in the order of the hosts.
   std::vector<BackupCheck> CheckBackups(const Reading& reading) const;
 
+  // False only if no user or role has ever been changed. Such a change raises no revision of keys.
+  bool MayHaveUsedAuth(const Reading& reading) const;
+
   // For a login, and for a request that only looks.
   absl::Duration short_timeout() const { return options_.timeout / 4; }
   // Names the machine, the cause and the member's last error.

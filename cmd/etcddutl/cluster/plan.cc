@@ -97,13 +97,18 @@ class Planner {
   // Nothing may delay a revocation. Lists only grow, so even an older directory may give its own.
   MaybeStep Revoke() const {
     for (const Machine& m : facts_.machines) {
-      if (!m.failure.empty() || (!m.has_more_revocations && !m.has_more_certificates)) continue;
+      if (!facts_.directory_failure.empty()) break;
+      if (m.has_outdated_list) {
+        return Do(Action::kTakeRevocations, m, "Add the directory's revocations to the folder of ",
+                  m.name);
+      }
+      if (!m.has_more_revocations && !m.has_more_certificates) continue;
       return Do(Action::kTakeRevocations, m, "Add the ",
                 m.has_more_revocations ? "revocations" : "client certificates", " of ", m.name,
                 " to the directory, which lacks some");
     }
     for (const Machine& m : facts_.machines) {
-      if (!m.failure.empty() || !m.lacks_revocations) continue;
+      if (!m.failure.empty() || !m.lacks_revocations || m.has_more_revocations) continue;
       return Do(Action::kRevoke, m, "Update clients.crl on ", m.name);
     }
     return std::nullopt;
@@ -111,7 +116,9 @@ class Planner {
 
   // Why nothing else may be changed.
   MaybeStep Refusal() const {
-    if (!facts_.obstacle.empty()) return Step{Action::kRefuse, "", facts_.obstacle};
+    for (const std::string& obstacle : {facts_.obstacle, facts_.directory_failure}) {
+      if (!obstacle.empty()) return Step{Action::kRefuse, "", obstacle};
+    }
     if (const auto objection = FindObjection(facts_)) return Step{Action::kRefuse, "", *objection};
     if (const Machine* m = Find(members_, &Machine::awaits_restore)) {
       return Do(Action::kRefuse, *m, "a restore has not ended on ", m->name,
@@ -197,20 +204,21 @@ class Planner {
     for (const Machine* m : removed_) {
       if (m->is_installed && !m->has_data && unreached == nullptr) return Retire(*m);
     }
-    const auto is_survivor = [this](const Machine& m) {
-      return m.has_failed_over && !m.is_left_behind &&
-             !(allows_.unreachable && m.service == Service::kFailing);
-    };
-    const bool has_survivor = Find(members_, is_survivor) != nullptr;
-    const auto is_due = [&](const Machine& m) {
+    const Machine* const next = Find(members_, [&](const Machine& m) {
       // The two sites may not reach each other, so nothing would stop a second cluster.
-      if (m.is_left_behind && has_survivor) return false;
+      if (m.is_left_behind) return false;
       // The machine that is missing may know of a newer directory.
       return m.IsReached() && NeedsStart(m) && (m.is_installed || unreached == nullptr);
-    };
-    const Machine* next =
-        Find(members_, [&](const Machine& m) { return is_due(m) && is_survivor(m); });
-    if (next == nullptr) next = Find(members_, is_due);
+    });
+    // Only the survivor's data shows a failover. A member that is enabled starts at any boot
+    // anyway.
+    const Machine* const emptied =
+        Find(members_, [](const Machine& m) { return m.is_installed && !m.has_data; });
+    if (next != nullptr && next->is_disabled && next->has_data && emptied != nullptr &&
+        !allows_.unreachable) {
+      return Do(Action::kRefuse, *emptied, next->name, " is disabled, and ", emptied->name,
+                " has no data, as when its disk is not mounted. ", kMayHaveFailedOver);
+    }
     const Machine* const unseen = allows_.unreachable ? nullptr : FindUnseenMember();
     if (next != nullptr && unseen == nullptr) return Start(*next);
     if (next != nullptr && Find(members_, IsRunning) == nullptr) {
@@ -369,8 +377,9 @@ void AssumeSuccess(Action action, Machine& m, Facts& facts) {
   if (action != kTakeRevocations) return;
   const bool adds_revocations = m.has_more_revocations;
   for (Machine& each : facts.machines) {
-    each.lacks_revocations |= adds_revocations && each.is_installed && !each.has_more_revocations;
-    each.has_more_revocations = each.has_more_certificates = false;
+    const bool gains = each.has_outdated_list || (adds_revocations && !each.has_more_revocations);
+    each.lacks_revocations |= gains && each.is_installed;
+    each.has_more_revocations = each.has_more_certificates = each.has_outdated_list = false;
   }
 }
 

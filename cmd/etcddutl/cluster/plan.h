@@ -32,6 +32,7 @@ struct Machine {
   std::string stale_files;    // those that differ, and that need no restart
   std::string restart_cause;  // empty: it needs none
   std::string newer_files;    // those that another copy of the directory has installed
+  std::string missing_files;  // those that its settings name, and that it lacks
   std::string versions;       // what a start or restart changes, such as "from 1.3.0 to 1.4.0"
   Service service = Service::kStopped;
   bool is_disabled = false;      // it would not start after a reboot
@@ -44,6 +45,8 @@ struct Machine {
   bool has_more_revocations = false;
   bool has_more_certificates = false;  // of clients, from another copy of the directory
   bool lacks_revocations = false;
+  bool has_outdated_list =
+      false;  // its folder lacks revocations of the directory, as after a merge
   bool has_leader = false;
   bool awaits_restore = false;
   bool is_in_settings = false;  // an installed member lists it
@@ -66,6 +69,8 @@ struct Facts {
   std::string changes;  // the directory's additions and removals, one a line; only grows
   // A folder that cannot be read, or a lock that another run holds. It allows only revocations.
   std::string obstacle;
+  // Why this run could not add revocations to the directory. That is an obstacle too.
+  std::string directory_failure;
   bool has_quorum = false;
   std::string cluster_fault;           // why no member has answered
   std::vector<std::string> strangers;  // members of the cluster that are not in `machines`

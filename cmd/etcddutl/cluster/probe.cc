@@ -29,6 +29,21 @@ namespace {
 
 constexpr char kPresent[] = "settings";
 constexpr const char* kStarted = init::kStartedCopy;
+constexpr const char* kFileVariables[] = {"ETCD_CERT_FILE",
+                                          "ETCD_KEY_FILE",
+                                          "ETCD_TRUSTED_CA_FILE",
+                                          "ETCD_CLIENT_CERT_FILE",
+                                          "ETCD_CLIENT_KEY_FILE",
+                                          "ETCD_CLIENT_CRL_FILE",
+                                          "ETCD_PEER_CERT_FILE",
+                                          "ETCD_PEER_KEY_FILE",
+                                          "ETCD_PEER_TRUSTED_CA_FILE",
+                                          "ETCD_PEER_CLIENT_CERT_FILE",
+                                          "ETCD_PEER_CLIENT_KEY_FILE",
+                                          "ETCD_PEER_CRL_FILE",
+                                          "ETCD_PEER_TLS_SECRET_FILE",
+                                          "ETCD_JOIN_SECRET_FILE",
+                                          "ETCD_BACKUP_KEY_FILE"};
 
 init::Variables VariablesOf(const std::string& text) { return InstalledVariables(text); }
 
@@ -70,6 +85,20 @@ std::string Probe::Setting(const std::string& variable) const {
   return VariablesOf(FileText(kPresent))[variable];
 }
 
+std::vector<std::string> Probe::FilesToStart() const {
+  init::Variables variables = VariablesOf(FileText(kPresent));
+  std::vector<std::string> files;
+  for (const char* name : kFileVariables) files.push_back(variables[name]);
+  for (absl::string_view option : absl::StrSplit(variables["ETCD_AUTH_TOKEN"], ',')) {
+    if (absl::ConsumePrefix(&option, "pub-key=") || absl::ConsumePrefix(&option, "priv-key=")) {
+      files.emplace_back(option);
+    }
+  }
+  // A relative path depends on the service's working directory.
+  std::erase_if(files, [](const std::string& path) { return !path.starts_with('/'); });
+  return files;
+}
+
 std::vector<std::string> Probe::Request(const DesiredMember& member) const {
   const auto setting_or = [this](const char* variable, const std::string& otherwise) {
     const std::string value = Setting(variable);
@@ -79,12 +108,14 @@ std::vector<std::string> Probe::Request(const DesiredMember& member) const {
   const auto archive = objects::ParseStoreUrl(Setting("ETCD_BACKUP_URL"));
   const bool is_local = archive.ok() && archive->kind == objects::StoreUrl::Kind::kDirectory;
   // Without settings, the package's cluster of one has its metrics on the client port.
-  return {"probe",
-          member.name,
-          data,
-          setting_or("ETCD_WAL_DIR", data + "/member/wal"),
-          setting_or("ETCD_LISTEN_METRICS_URLS", "http://127.0.0.1:2379"),
-          is_local ? archive->path : ""};
+  std::vector<std::string> words = {"probe",
+                                    member.name,
+                                    data,
+                                    setting_or("ETCD_WAL_DIR", data + "/member/wal"),
+                                    setting_or("ETCD_LISTEN_METRICS_URLS", "http://127.0.0.1:2379"),
+                                    is_local ? archive->path : ""};
+  std::ranges::move(FilesToStart(), std::back_inserter(words));
+  return words;
 }
 
 std::vector<std::string> Probe::CopiedFolders(const std::string& token) const {
@@ -264,9 +295,13 @@ void Probe::DescribeRevocations(const DesiredMember& member, const DesiredState&
   const net::RevokedSerials present = init::SerialsInList(FileText(init::kRevocationList));
   m.has_more_revocations = !std::ranges::includes(member.revoked, present);
   m.lacks_revocations = Has(kStarted) && !std::ranges::includes(present, member.revoked);
+  m.has_outdated_list = !std::ranges::includes(member.revoked, desired.record.revoked());
   const std::string clients = FileText(kIssuedClients);
-  m.has_more_certificates =
-      clients != desired.record.ClientsText() && init::Record(desired.record).AddClients(clients);
+  if (clients == desired.record.ClientsText()) return;
+  // A directory without the CA revokes nothing, so it needs only those that are revoked already.
+  init::Record both = desired.record;
+  m.has_more_certificates = both.AddClients(clients) &&
+                            (desired.has_ca_key || both.revoked() != desired.record.revoked());
 }
 
 void Probe::Describe(const DesiredMember& member, const DesiredState& desired,
@@ -294,6 +329,7 @@ void Probe::Describe(const DesiredMember& member, const DesiredState& desired,
         (Value("version").empty() || Has("unfinished-package")) && package_hash.empty();
     m.restart_cause = RestartCause(member, package_hash);
     m.newer_files = NewerFiles(member);
+    m.missing_files = ForTerminal(FileText("missing"));
     m.is_disabled = m.is_installed && Has("disabled");
     m.has_failed_over = m.is_installed && Has("failover");
     for (const char* file : {init::kBackupCredentials, init::kCaCertificate, init::kRevocationList,

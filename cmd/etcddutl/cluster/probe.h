@@ -32,6 +32,9 @@ class Probe {
   // Of the machine's present settings; empty if they lack it.
   std::string Setting(const std::string& variable) const;
 
+  // The certificates, keys and secrets that those settings name.
+  std::vector<std::string> FilesToStart() const;
+
   // The request `probe`. Call it on the output of `print_settings`.
   std::vector<std::string> Request(const DesiredMember& member) const;
   // The paths of the member's folders in home directories, if they are of the cluster with `token`.

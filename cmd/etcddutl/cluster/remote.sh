@@ -44,8 +44,8 @@ print_environment() {
     done' <"$1/environ"
 }
 
-# probe NAME DATA_DIR WAL_DIR METRICS_URLS ARCHIVE_DIR: prints a line "KEY VALUE" for each fact. No
-# secret file leaves the machine.
+# probe NAME DATA_DIR WAL_DIR METRICS_URLS ARCHIVE_DIR FILE...: prints a line "KEY VALUE" for each
+# fact. No secret file leaves the machine.
 probe() {
   set +e
   exec 2>/dev/null
@@ -85,6 +85,10 @@ probe() {
     /etc/systemd/system/etcdd.service.d/*.conf && echo drop-in
   print_copies "$1"
   print_settings
+  shift 5
+  missing=
+  for file; do [ -e "$file" ] || missing=${missing:+$missing, }$file; done
+  echo "missing $(printf %s "$missing" | base64 -w 0)"
   cd /etc/etcdd || return 0
   for file in .installed.env .started.env .new-secrets .restore .applied.log membership.log \
     clients.crl .issued.pem server.crt; do

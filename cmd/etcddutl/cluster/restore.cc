@@ -37,10 +37,6 @@ constexpr int kBuildTimeouts = 30;
 constexpr int kInstallTimeouts = 3;
 // The second build has the bump of another machine.
 constexpr int kBuildsMax = 2;
-constexpr const char* kFilesToStart[] = {
-    "ETCD_CERT_FILE",       "ETCD_KEY_FILE",        "ETCD_TRUSTED_CA_FILE",
-    "ETCD_PEER_CERT_FILE",  "ETCD_PEER_KEY_FILE",   "ETCD_PEER_TRUSTED_CA_FILE",
-    "ETCD_CLIENT_CRL_FILE", "ETCD_BACKUP_KEY_FILE", "ETCD_PEER_TLS_SECRET_FILE"};
 
 using Words = std::vector<std::string>;
 
@@ -63,6 +59,8 @@ RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe) {
   described.has_settings = m.is_installed;
   described.has_edited_settings = probe.HasUntriedSettings();
   described.lacks_program = m.lacks_program;
+  described.has_other_revocations = m.has_more_revocations || m.has_outdated_list;
+  described.is_left_behind = m.is_left_behind;
   described.has_data = m.has_data;
   described.runs = m.service >= Service::kStarting;
   described.has_leader = m.has_leader;
@@ -161,6 +159,8 @@ class Restorer {
       facts.machines.push_back(RestoreMachineOf(m, reading_.hosts[i].probe));
     }
     InParallel(hosts_.size(), [&](size_t i) { ReadRecord(*hosts_[i], facts.machines[i]); });
+    facts.may_have_used_auth = std::ranges::any_of(facts.machines, &RestoreMachine::has_served) &&
+                               facts.has_quorum && fleet_.MayHaveUsedAuth(reading_);
     facts_ = std::move(facts);
     return absl::OkStatus();
   }
@@ -348,10 +348,8 @@ class Restorer {
     const RestoreMachine& m = facts_.machines[i];
     const std::string state = m.runs ? "runs" : "stopped";
     if (m.runs && !m.copy) {
-      Words check = {"check_start"};
-      for (const char* name : kFilesToStart) {
-        if (!host.probe.Setting(name).empty()) check.push_back(host.probe.Setting(name));
-      }
+      Words check = host.probe.FilesToStart();
+      check.insert(check.begin(), "check_start");
       ETCDD_RETURN_IF_ERROR(Call(i, check));
     }
     if (!run_.file.empty() && !m.copy) {
@@ -385,9 +383,11 @@ class Restorer {
       const std::string names = absl::StrJoin(without_space, ", ");
       absl::StrAppend(&text, "\nFree some space on ", names,
                       ", such as an old member.replaced.N, and repeat the command. Or stop ", names,
-                      " first, since a stopped member needs less free space. If two copies still ",
-                      "cannot fit, delete the old data, as \"Too little space\" in ",
-                      "docs/reference/cluster-command.md shows");
+                      " first, since a stopped member needs less free space. ",
+                      run_.file.empty() ? "If two copies still cannot fit"
+                                        : "The snapshot file needs space too, so deleting the old "
+                                          "data may not help. To restore by hand instead",
+                      ", see \"Too little space\" in docs/reference/cluster-command.md");
     }
     return absl::FailedPreconditionError(text);
   }
@@ -421,8 +421,8 @@ class Restorer {
     if (step.action == kFinishStale) {
       return absl::FailedPreconditionError(absl::StrCat(
           "the interrupted restore of ", state,
-          " had taken effect, and has ended. The cluster has ",
-          "taken writes since then, and keeps them. To go back once more, repeat the command"));
+          " had taken effect, and has ended. The cluster keeps what clients have changed since ",
+          "then. To go back once more, repeat the command"));
     }
     for (const Machine& m : reading_.facts.machines) {
       if (!m.is_standby || m.role != Role::kVoter) continue;

@@ -153,7 +153,8 @@ make_stage() {
 check_upload() {
   make_data_dir
   find_reserves "$1"
-  is_same_disk "${uploads%/*}" "$home" || disk_reserve=0
+  is_same_disk "${uploads%/*}" "$home" || is_same_disk "${uploads%/*}" "$wal" 2>/dev/null ||
+    disk_reserve=0
   free=$(free_mib "${uploads%/*}")
   [ "$free" -ge $(($2 + disk_reserve)) ] ||
     refuse "not enough disk space for the snapshot file: ${uploads%/*} has $free MiB free, and" \
@@ -189,7 +190,7 @@ link_old_data() {
   for each in "$member" "$data"/member.* "$member"/member.* "$home"/member.*; do
     case $each in "$member" | */member.replac* | */member.removed | */member.etcd)
       number=$((number + 1))
-      [ ! -d "$each" ] || ln -s -- "$each" "$stage/new/member.replaced.$number"
+      [ ! -d "$each" ] || ln -sT -- "$each" "$stage/new/member.replaced.$number"
       ;;
     esac
   done
@@ -248,14 +249,14 @@ build_copy() {
 old_revision() { etcddutl snapshot status --env-file "$settings" -w json 2>/dev/null; }
 
 # Without its phase, a stage that is half deleted counts as no copy.
+# A data disk may come from another machine, so its stage may have no link.
 discard_copy() {
-  [ -L $stage_link ] || return 0
-  old_stage=$(readlink $stage_link)
-  if [ -d "$old_stage" ]; then
+  for old_stage in "${stage-}" "$(readlink $stage_link)"; do
+    [ -d "$old_stage" ] || continue
     rm -f "$old_stage"/phase.*
     sync "$old_stage"
     rm -rf "$old_stage"
-  fi
+  done
   rm -f $stage_link
 }
 

@@ -158,6 +158,12 @@ class RestorePlanner {
     if (const M* m = Find([&](const M& each) { return is_blank(each) && each.lacks_program; })) {
       return Refuse(absl::StrCat(m->name, " does not have etcdd. Give --package"));
     }
+    if (const M* m = Find(&M::has_other_revocations); m != nullptr && Find(is_blank) != nullptr) {
+      return Refuse(absl::StrCat(
+          "the folder of ", m->name, " lacks revocations, so a new machine could let revoked ",
+          "clients in. Use the newest copy of the directory, or copy a member's ",
+          "/etc/etcdd/clients.crl into each member's folder"));
+    }
     return On(is_blank, kInstall, "Install ", " without a start");
   }
 
@@ -215,8 +221,8 @@ class RestorePlanner {
                                  ", so it does not serve ", choice.state,
                                  ". Check whether a drop-in gives the members other directories"));
     }
-    const bool is_stale =
-        !IsAdopted(choice) && !run_.asks_for_latest && facts_.revision > choice.first_revision;
+    const bool is_stale = !IsAdopted(choice) && !run_.asks_for_latest &&
+                          (facts_.revision > choice.first_revision || facts_.may_have_used_auth);
     return *On(&M::HasRecord, is_stale ? kFinishStale : kFinish, "Delete the restore's record on ",
                "", choice);
   }
@@ -351,7 +357,7 @@ class RestorePlanner {
     MaybeRestoreStep step = TakeBack();
     // If it has run since and is stopped, someone wants it so, as after a failover.
     const auto must_run = [](const M& m) {
-      return m.HasRecord() && m.ran_before && m.has_data &&
+      return m.HasRecord() && m.ran_before && m.has_data && !m.is_left_behind &&
              (m.runs || m.since_stop != SinceStop::kHasRun);
     };
     if (!step && !run_.taken.contains(kStartOld)) {

@@ -54,6 +54,8 @@ struct RestoreMachine {
   bool has_settings = false;         // of this cluster
   bool has_edited_settings = false;  // since the member's last start
   bool lacks_program = false;
+  bool has_other_revocations = false;  // its machine or the directory has more than its folder
+  bool is_left_behind = false;         // by a failover
   bool has_data = false;
   bool runs = false;
   bool has_leader = false;
@@ -78,10 +80,11 @@ struct RestoreMachine {
 struct RestoreFacts {
   std::vector<RestoreMachine> machines;  // the first is no removed one
   bool has_quorum = false;
-  std::string cluster_fault;  // why no member has answered
-  int64_t revision = 0;       // the highest that a member has told
-  int64_t used_revision = 0;  // the same, or what the data of a stopped member shows
-  int64_t bump_min = 0;       // the least that is safely above it
+  std::string cluster_fault;        // why no member has answered
+  int64_t revision = 0;             // the highest that a member has told
+  int64_t used_revision = 0;        // the same, or what the data of a stopped member shows
+  int64_t bump_min = 0;             // the least that is safely above it
+  bool may_have_used_auth = false;  // known only once a restored member has served
 };
 
 enum class RestoreAction {

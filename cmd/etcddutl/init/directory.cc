@@ -134,7 +134,11 @@ absl::Status ClusterDirectory::ReadMember(const std::string& name) {
   const std::string file = base::JoinPath(name, kMemberSettings);
   ETCDD_ASSIGN_OR_RETURN(const std::string text, Read(file));
   absl::StatusOr<MemberSettings> settings = ParseMemberSettings(text);
-  if (!settings.ok()) return BadInput(PathOf(file), ": ", settings.status().message());
+  if (!settings.ok()) {
+    auto addresses = ParseMemberAddresses(text);
+    if (addresses.ok() && addresses->member.name == name) members_.push_back(*std::move(addresses));
+    return BadInput(PathOf(file), ": ", settings.status().message());
+  }
   if (settings->member.name != name) {
     return BadInput(PathOf(name), " holds the settings of ", ForTerminal(settings->member.name),
                     ". Give the folder that name, or move it out of ", path_);

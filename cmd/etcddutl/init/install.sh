@@ -215,6 +215,15 @@ create_backup_directory() {
 
 can_write() { setpriv --reuid etcdd --regid etcdd --init-groups test -w "$1"; }
 
+# Below a directory that is not the member's, a missing parent may be a share that is not mounted.
+can_create() {
+  [ ! -e "$1" ] || return
+  parent=$(dirname -- "$1")
+  ! can_write "$parent" || return 0
+  while [ ! -e "$parent" ]; do parent=$(dirname -- "$parent"); done
+  [ "$(stat -Lc %U -- "$parent")" = etcdd ] && can_write "$parent"
+}
+
 check_backup_directory() {
   can_write "$backup" ||
     fail "the user etcdd (ID $(id -u etcdd)) cannot write to $backup. Mount the share," \
@@ -463,8 +472,7 @@ if [ -n "$backup" ] &&
   [ "$(setting ETCD_BACKUP_URL $started 2>/dev/null)" != "$(setting ETCD_BACKUP_URL)" ]; then
   create_backup_directory
   # A member that moves its archive within a share creates the new directory itself.
-  { [ -e $started ] && [ ! -e "$backup" ] && can_write "$(dirname -- "$backup")"; } ||
-    check_backup_directory
+  { [ -e $started ] && can_create "$backup"; } || check_backup_directory
 fi
 
 install -d -m 755 /etc/default

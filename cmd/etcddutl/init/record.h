@@ -38,6 +38,7 @@ class Record {
   bool IsKeyRevoked(const Certificate& certificate) const;
   // Whether OpenSSL has revoked a certificate of that user whose key is unknown.
   bool MayBeRevoked(const Certificate& certificate) const;
+  const net::RevokedSerials& revoked() const { return revoked_; }
   // A directory of release 1.2.0 has no revocation list until its first revocation.
   bool has_list() const { return has_list_; }
 

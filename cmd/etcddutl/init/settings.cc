@@ -322,6 +322,16 @@ absl::StatusOr<MemberSettings> ParseMemberSettings(const std::string& text) {
   return SettingsOf(std::move(variables));
 }
 
+absl::StatusOr<MemberSettings> ParseMemberAddresses(const std::string& text) {
+  Variables all = InstalledVariables(text);
+  Variables kept;
+  for (const char* name : {"ETCD_NAME", "ETCD_ADVERTISE_CLIENT_URLS", kInitialCluster,
+                           "ETCD_INITIAL_ADVERTISE_PEER_URLS", "ETCD_INITIAL_CLUSTER_TOKEN"}) {
+    kept[name] = all[name];
+  }
+  return SettingsOf(std::move(kept));
+}
+
 absl::StatusOr<std::string> WithValue(const std::string& text, const std::string& name,
                                       const std::string& value) {
   ETCDD_ASSIGN_OR_RETURN(Variables expected, ParseEnvironmentFile(text));

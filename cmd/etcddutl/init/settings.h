@@ -68,6 +68,8 @@ std::string ValuesForScript(const std::string& of_folder, const std::string& pre
 absl::Status CheckLines(const std::string& text);
 // Also refuses what the server's own parser refuses.
 absl::StatusOr<MemberSettings> ParseMemberSettings(const std::string& text);
+// Reads only who the member is and where, whatever is wrong with the other lines.
+absl::StatusOr<MemberSettings> ParseMemberAddresses(const std::string& text);
 // Changes the value of one variable, and keeps all other lines as the operator left them.
 absl::StatusOr<std::string> WithValue(const std::string& text, const std::string& name,
                                       const std::string& value);

@@ -117,6 +117,33 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do(f"etcddutl init client app --dir old && {old}")
         self.assertIn("a key that is not revoked", desk.do(APPLY + " --overwrite --allow-downtime"))
 
+    def test_a_revocation_with_an_untidy_directory(self):
+        desk, _, m2 = self.create(2)
+
+        def revoke(name, accident, *causes):
+            ask = (f"curl -sf --cacert cluster/{name}/ca.crt --cert cluster/{name}/client.crt "
+                   f"--key cluster/{name}/client.key https://{m2.ip}:2379/version")
+            desk.do(f"etcddutl init client {name} && {APPLY} && {ask}")
+            desk.do(f"rm -rf old copy && cp -r cluster old && etcddutl init revoke {name} && "
+                    f"cp -r cluster copy && {accident}")
+            if causes:
+                self.fails(APPLY + " --dir copy", *causes)
+            else:
+                desk.do(APPLY + " --dir copy")
+            desk.insist("! " + ask)
+
+        revoke("merged", "cp old/m2/clients.crl copy/m2")
+        revoke("typo", "sed -i '$a ETCD_QUOTA_BACKEND_BYTES=8Gi' copy/*/etcdd.env", "8Gi")
+        revoke("incomplete", "rm copy/m2/server.key", "server.key")
+        revoke("keyless", f"etcddutl init client other --dir old && {APPLY} --dir old && "
+                          "rm -r copy/ca")
+
+        # An older copy cannot revoke a key that it does not know, and says so before it fails.
+        desk.do("etcddutl init client app && rm -r old && cp -r cluster old")
+        desk.do(f"rm -r cluster/app && etcddutl init client app && {NEW_SETTING}")
+        desk.do(f"{APPLY} --allow-downtime && etcddutl init revoke app --dir old")
+        self.fails(APPLY + " --dir old", "--overwrite", "a key that is not revoked")
+
     def test_a_revocation_beside_a_held_lock(self):
         desk, m1, m2 = self.create(2)
         m2.start("flock /etc/default sleep 600")
@@ -171,11 +198,20 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         self.assertIn("Enable the service of m1 for the next boot (10.0.0.1)", desk.do(APPLY))
         desk.do("etcddutl cluster status")
 
+        m1.do("openssl rand -hex 32 >/etc/jwt.key")
+        desk.do("echo ETCD_AUTH_TOKEN=jwt,sign-method=HS256,priv-key=/etc/jwt.key "
+                ">>cluster/m1/etcdd.env && sed -i s,/backups/etcd,/backups/etcd/2027/a, "
+                f"cluster/m1/etcdd.env && {APPLY} --allow-downtime")
+        m1.do("mv /etc/jwt.key /etc/jwt.old")
+        for command in APPLY, "etcddutl cluster status":
+            self.fails(command, "would not start again", "/etc/jwt.key")
+        m1.do("mv /etc/jwt.old /etc/jwt.key")
+
         desk.do("cp -r cluster moved && sed -i s,/mnt/backups,/mnt/other, moved/m1/etcdd.env")
         m1.do("""echo '{"level":"error","msg":"last week"}' >>/run/etcdd.log""")
         output = self.fails(APPLY + " --allow-downtime --dir moved", "write to /mnt/other/etcd")
         self.assertNotIn("last week", output)
-        m1.do("chmod 500 /mnt/backups/etcd")
+        m1.do("chmod 500 /mnt/backups/etcd/2027/a")
         for command in APPLY, "etcddutl cluster status":
             self.fails(command, "cannot write to the directory of its backup")
 

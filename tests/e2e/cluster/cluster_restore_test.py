@@ -134,7 +134,7 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
             exec /run/utl "$@"
             """, 0o755)
         m1.do("touch /run/grows")
-        self.fails(RESTORE + " s.db", "not enough disk space", "Or stop m1 first", "delete the old")
+        self.fails(RESTORE + " s.db", "not enough disk space", "Or stop m1 first", "may not help")
         m1.do("rm /run/grows && test ! -e /var/lib/etcdd/member.restore")
         # A long build ends with the lock, when its workstation falls silent.
         m1.do("touch /run/hangs")
@@ -175,6 +175,47 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.assertIn("Finish the interrupted restore", desk.do(restore))
         self.assert_all_have("hello")
         desk.insist("etcddutl cluster status")
+
+    def interrupt(self, members, step):
+        for m in members:
+            self.wrap_program(m, "mv", FAILS)
+            m.write("/run/fails", step)
+        self.fails(RESTORE + " s.db", "The restore has not ended")
+        for m in members:
+            m.do("rm /run/fails")
+
+    def test_a_new_machine_gets_the_disk_of_an_interrupted_restore(self):
+        desk, m1, m2 = self.create(2)
+        desk.do("etcddutl init client app && cp -r cluster old && etcddutl init revoke app")
+        desk.do(f"{APPLY} && {SAVE}")
+        self.interrupt([m1], "*phase.switched")
+        disk = m2.path("/var/lib/etcdd")
+        m2 = self.members[1] = self.replace(m2)
+        m2.do(f"cp -a {disk} /var/lib/etcdd")
+        restore = RESTORE + " s.db --package etcdd.deb"
+        self.fails(restore + " --dir old", "the folder of m1 lacks revocations")
+        desk.do(f"for m in m1 m2; do cp {m1.path('/etc/etcdd/clients.crl')} old/$m; done")
+        desk.do(restore + " --dir old")
+        self.assert_all_have("hello")
+
+    def test_abort_starts_no_member_that_a_failover_has_removed(self):
+        desk, m1, m2 = self.create(2)
+        desk.do(SAVE)
+        self.interrupt([m1, m2], "*phase.marking")
+        m1.do("etcddutl failover --yes --env-file /etc/default/etcdd && systemctl start etcdd")
+        self.assertIn("Start m1 with the old data", desk.do(ABORT))
+        self.assertEqual(m2.servers(), [])
+
+    def test_a_repeated_command_does_not_claim_users_that_have_changed(self):
+        desk, m1 = self.create(1)
+        desk.do("etcdctl role add app && " + SAVE)
+        self.wrap_program(m1, "rm", FAILS)
+        m1.write("/run/fails", "*/.restore")
+        self.fails(RESTORE + " s.db")
+        m1.do("/run/real/rm /run/fails")
+        desk.do("etcdctl role delete app")
+        self.fails(RESTORE + " s.db", "had taken effect")
+        desk.do(RESTORE + " s.db && etcdctl role get app")
 
     def test_the_record_of_an_earlier_release(self):
         desk, m1, m2 = self.create(2)

@@ -263,6 +263,7 @@ class EnvFileTest(SettingsCase):
         line = f"ETCDCTL_ENDPOINTS={self.m.endpoint}\n"
         for text, error in (("", "no variable"), ("ETCDCTL_API=3", "no endpoint"),
                             ("ETCD_ENDPOINTS=a:1", "no endpoint"), ("# \\\n" + line, "line 1"),
+                            ("ETCD_NAME=a\nETCD_DATA_DIR=/a\nETCD_ENDPOINTS=a:1", "no endpoint"),
                             ("\n" + line[:-1] + "$A", "line 2"), ("export ETCD_NAME=a", "export")):
             file.write_text(text, "utf-8")
             process = self.launch(*undo)

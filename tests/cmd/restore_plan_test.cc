@@ -97,7 +97,7 @@ class Operator {
 
   RestoreRun NewRun(Command command) {
     RestoreRun run;
-    run.aborts = command == Command::kAbort;
+    run.aborts = run.ignores_unreachable = command == Command::kAbort;
     run.new_id = absl::StrCat(++runs_);
     run.asks_for_latest = command == Command::kLatest;
     run.request = run.asks_for_latest ? "latest" : "snapshot";

@@ -19,7 +19,6 @@
 #include "cmd/etcddutl/cluster/fleet.h"
 #include "cmd/etcddutl/cluster/package.h"
 #include "cmd/etcddutl/cluster/plan.h"
-#include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/directory.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/record.h"
@@ -139,7 +138,9 @@ class Applier {
     } else if (const absl::Status done = Change(step, host, reading); !done.ok()) {
       if (!step.ChangesOnlyFiles()) return ErrorOf(host, done);
       if (step.action == Action::kTakeRevocations) {
-        directory_failure_ = absl::StrCat("cannot update the directory: ", done.message());
+        directory_failure_ =
+            absl::StrCat(host.desired.name, " may still let revoked clients in, ",
+                         "because the directory cannot be updated: ", done.message());
       } else {
         failures_[step.peer_url] = std::string(ErrorOf(host, done).message());
       }
@@ -199,7 +200,7 @@ class Applier {
     if (!taken_.insert(KeyOf(step)).second) {
       return absl::FailedPreconditionError("this step has had no lasting effect: " + step.text);
     }
-    if (step.action == kTakeRevocations) return TakeRevocations(host);
+    if (step.action == kTakeRevocations) return fleet_.TakeRevocations(host);
     if (step.action == kRevoke) {
       // A disk that hangs must not delay the other machines for long.
       return host.shell->Call({"revoke", host.desired.revocation_list}, fleet_.short_timeout())
@@ -250,15 +251,6 @@ class Applier {
                        ForTerminal(std::string(absl::StripSuffix(line, ".")))));
     }
     return absl::OkStatus();
-  }
-
-  absl::Status TakeRevocations(const Host& host) const {
-    ETCDD_ASSIGN_OR_RETURN(const auto directory, fleet_.OpenDirectory());
-    ETCDD_ASSIGN_OR_RETURN(init::Record record, init::Record::Load(directory));
-    ETCDD_ASSIGN_OR_RETURN(const auto ca, directory.NewestCa());
-    record.AddClients(host.probe.FileText(kIssuedClients));
-    record.RevokeSerials(init::SerialsInList(host.probe.FileText(init::kRevocationList)));
-    return record.Save(directory, ca);
   }
 
   // Tells the machines of new client certificates, so that every copy of the directory learns them.
@@ -334,10 +326,7 @@ class Applier {
       ETCDD_RETURN_IF_ERROR(directory.UpdateScripts());
     }
     for (const Machine& m : reading.facts.machines) {
-      if (m.missing_files.empty()) continue;
-      return absl::FailedPreconditionError(
-          absl::StrCat(m.name, " (", m.address, ") would not start again, because it lacks ",
-                       m.missing_files, ". All other steps are done. Put that back"));
+      if (!m.missing_files.empty()) return absl::FailedPreconditionError(MissingFilesText(m));
     }
     const auto worst = std::ranges::max_element(backups, {}, &BackupCheck::result);
     if (worst->result != BackupCheck::Result::kWorks) {

@@ -119,9 +119,6 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
       ->check(CLI::ExistingFile.description(""));
   apply.add_flag("--allow-downtime", flags->allows_downtime,
                  "Also restart a voter that the quorum needs, as in a cluster of one or two");
-  apply.add_flag("--ignore-unreachable", flags->options.ignores_unreachable,
-                 "Without a quorum, start members although a machine does not answer. Check first "
-                 "that it has not failed over");
   apply.add_flag("--overwrite", flags->options.overwrites,
                  "Replace settings, certificates and secrets that another copy of the directory "
                  "has installed");
@@ -141,13 +138,19 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
   restore
       .add_option("--package", flags->package, "Install this package on machines without a member")
       ->check(CLI::ExistingFile.description(""));
-  restore.add_flag("--abort", flags->target.aborts,
-                   "Give up an unfinished restore, and start the members on their old data");
+  CLI::Option* const aborts =
+      restore.add_flag("--abort", flags->target.aborts,
+                       "Give up an unfinished restore, and start the members on their old data");
 
   for (CLI::App* command : {&apply, &restore}) {
     command->add_flag("--dry-run", flags->options.is_dry_run, "Print the plan, and change nothing");
     command->add_flag("--yes", flags->options.yes, kYesHelp);
+    command->add_flag(
+        "--ignore-unreachable", flags->options.ignores_unreachable,
+        "Without a quorum, start members although a machine does not answer. Check first "
+        "that it has not failed over");
   }
+  restore.get_option("--ignore-unreachable")->needs(aborts);
 }
 
 }  // namespace etcdd::utl

@@ -14,8 +14,10 @@
 #include "absl/time/clock.h"
 #include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/doctor/checked_overview.h"
+#include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/membership_log.h"
+#include "cmd/etcddutl/init/record.h"
 #include "cmd/etcddutl/terminal.h"
 #include "proto/rpc.grpc.pb.h"
 #include "server/backup/sha256.h"
@@ -90,6 +92,19 @@ absl::StatusOr<init::ClusterDirectory> OpenWhenFree(const std::string& path, abs
     auto directory = init::ClusterDirectory::OpenPartly(path, fault);
     if (!absl::IsUnavailable(directory.status()) || tries == kTriesMax) return directory;
     Fleet::Pause();
+  }
+}
+
+// A directory without the CA does not take the machines' certificates into its record.
+void FindOtherKeys(Reading& reading) {
+  if (reading.desired.has_ca_key) return;
+  init::Record all = reading.desired.record;
+  for (size_t i = 0; i < reading.hosts.size(); ++i) {
+    if (!reading.facts.machines[i].is_installed) continue;
+    all.AddClients(reading.hosts[i].probe.FileText(kIssuedClients));
+  }
+  for (CertificateState& each : reading.desired.certificates) {
+    each.has_other_key = each.is_revoked && all.HasUnrevokedKey(each.name);
   }
 }
 
@@ -271,6 +286,16 @@ absl::StatusOr<init::ClusterDirectory> Fleet::OpenDirectory() const {
   return directory;
 }
 
+absl::Status Fleet::TakeRevocations(const Host& host) const {
+  absl::Status fault;  // in a member's settings, which have no part in a revocation
+  ETCDD_ASSIGN_OR_RETURN(const auto directory, OpenWhenFree(options_.dir, fault));
+  ETCDD_ASSIGN_OR_RETURN(init::Record record, init::Record::Load(directory));
+  ETCDD_ASSIGN_OR_RETURN(const auto ca, directory.NewestCa());
+  record.AddClients(host.probe.FileText(kIssuedClients));
+  record.RevokeSerials(init::SerialsInList(host.probe.FileText(init::kRevocationList)));
+  return record.Save(directory, ca);
+}
+
 absl::StatusOr<Reading> Fleet::ReadWith(Obstacles obstacles) {
   Reading reading;
   absl::Status fault;
@@ -319,6 +344,7 @@ absl::StatusOr<Reading> Fleet::ReadWith(Obstacles obstacles) {
     m.is_in_settings = std::ranges::any_of(
         reading.hosts, [&m](const Host& host) { return host.probe.Lists(m.peer_url); });
   }
+  FindOtherKeys(reading);
   DescribeFailovers(reading);
   DescribeCluster(answers, reading);
   for (const Host& host : reading.hosts) Remember(host, &LastSeen::NoteMatches);

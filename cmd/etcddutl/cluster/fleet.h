@@ -55,6 +55,9 @@ class Fleet {
   absl::StatusOr<Reading> ReadForRevocations() { return ReadWith(Obstacles::kReport); }
   // Waits for its lock, which each reading of another run holds for a moment.
   absl::StatusOr<init::ClusterDirectory> OpenDirectory() const;
+  // Adds that machine's revocations and client certificates to the directory, and gives each folder
+  // the whole list.
+  absl::Status TakeRevocations(const Host& host) const;
 
   // Fails if a lock has ended since `reading`. Another run may then have changed what it shows.
   absl::Status CheckLocks(const Reading& reading) const;

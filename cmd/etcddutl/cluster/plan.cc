@@ -116,7 +116,7 @@ class Planner {
 
   // Why nothing else may be changed.
   MaybeStep Refusal() const {
-    for (const std::string& obstacle : {facts_.obstacle, facts_.directory_failure}) {
+    for (const std::string& obstacle : {facts_.directory_failure, facts_.obstacle}) {
       if (!obstacle.empty()) return Step{Action::kRefuse, "", obstacle};
     }
     if (const auto objection = FindObjection(facts_)) return Step{Action::kRefuse, "", *objection};
@@ -321,6 +321,7 @@ class Planner {
 
   Step Restarting(const Machine& m) const {
     if (m.lacks_program) return WithoutProgram(m);
+    if (!m.missing_files.empty()) return Do(Action::kRefuse, m, MissingFilesText(m));
     Step step = Do(Action::kRestart, m, "Restart ", m.name, " for ", m.restart_cause);
     step.loses_quorum = !KeepsQuorumWithout(m, voters_);
     if (!step.loses_quorum) return IfQuorumIsHeld(step);
@@ -408,6 +409,11 @@ std::optional<std::string> FindObjection(const Facts& facts) {
   if (keeps_data || !gives_up_data) return std::nullopt;
   return "only removed members have the data, so the new ones would create an empty cluster. Keep "
          "one member in the directory until the new ones have joined";
+}
+
+std::string MissingFilesText(const Machine& m) {
+  return absl::StrCat(m.name, " (", m.address, ") would not start again, because it lacks ",
+                      m.missing_files, ". Put that back");
 }
 
 Step NextStep(const Facts& facts, Allowances allows) { return Planner(facts, allows).Next(); }

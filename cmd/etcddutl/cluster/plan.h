@@ -32,7 +32,7 @@ struct Machine {
   std::string stale_files;    // those that differ, and that need no restart
   std::string restart_cause;  // empty: it needs none
   std::string newer_files;    // those that another copy of the directory has installed
-  std::string missing_files;  // those that its settings name, and that it lacks
+  std::string missing_files;  // that it lacks, and that its settings will go on naming
   std::string versions;       // what a start or restart changes, such as "from 1.3.0 to 1.4.0"
   Service service = Service::kStopped;
   bool is_disabled = false;      // it would not start after a reboot
@@ -118,6 +118,9 @@ inline constexpr char kMayHaveFailedOver[] =
 
 // Why nothing may be changed: the directory is not the newest of this cluster.
 std::optional<std::string> FindObjection(const Facts& facts);
+
+// Requires: Machine::missing_files is not empty.
+std::string MissingFilesText(const Machine& m);
 
 // Read the facts again after each step.
 Step NextStep(const Facts& facts, Allowances allows);

@@ -32,8 +32,6 @@ constexpr const char* kStarted = init::kStartedCopy;
 constexpr const char* kFileVariables[] = {"ETCD_CERT_FILE",
                                           "ETCD_KEY_FILE",
                                           "ETCD_TRUSTED_CA_FILE",
-                                          "ETCD_CLIENT_CERT_FILE",
-                                          "ETCD_CLIENT_KEY_FILE",
                                           "ETCD_CLIENT_CRL_FILE",
                                           "ETCD_PEER_CERT_FILE",
                                           "ETCD_PEER_KEY_FILE",
@@ -54,6 +52,20 @@ std::string NamesThatDiffer(const init::Variables& found, const init::Variables&
   std::ranges::set_symmetric_difference(found, wanted, std::inserter(different, different.end()));
   const auto name = [](std::string* out, const auto& each) { out->append(each.first); };
   return absl::StrCat(" (", ForTerminal(absl::StrJoin(different, ", ", name)), ")");
+}
+
+std::vector<std::string> FilesNamedIn(const std::string& settings) {
+  init::Variables variables = VariablesOf(settings);
+  std::vector<std::string> files;
+  for (const char* name : kFileVariables) files.push_back(variables[name]);
+  for (absl::string_view option : absl::StrSplit(variables["ETCD_AUTH_TOKEN"], ',')) {
+    if (absl::ConsumePrefix(&option, "pub-key=") || absl::ConsumePrefix(&option, "priv-key=")) {
+      files.emplace_back(option);
+    }
+  }
+  // A relative path depends on the service's working directory.
+  std::erase_if(files, [](const std::string& path) { return !path.starts_with('/'); });
+  return files;
 }
 
 Service ServiceOf(const std::string& state, const std::string& substate) {
@@ -85,18 +97,17 @@ std::string Probe::Setting(const std::string& variable) const {
   return VariablesOf(FileText(kPresent))[variable];
 }
 
-std::vector<std::string> Probe::FilesToStart() const {
-  init::Variables variables = VariablesOf(FileText(kPresent));
-  std::vector<std::string> files;
-  for (const char* name : kFileVariables) files.push_back(variables[name]);
-  for (absl::string_view option : absl::StrSplit(variables["ETCD_AUTH_TOKEN"], ',')) {
-    if (absl::ConsumePrefix(&option, "pub-key=") || absl::ConsumePrefix(&option, "priv-key=")) {
-      files.emplace_back(option);
-    }
-  }
-  // A relative path depends on the service's working directory.
-  std::erase_if(files, [](const std::string& path) { return !path.starts_with('/'); });
-  return files;
+std::vector<std::string> Probe::FilesToStart() const { return FilesNamedIn(FileText(kPresent)); }
+
+// A restart installs the files of the folder.
+std::string Probe::MissingFiles(const DesiredMember& member) const {
+  std::vector<std::string> paths = FilesNamedIn(member.folder.at(init::kMemberSettings));
+  for (const auto& [file, content] : member.folder)
+    std::erase(paths, init::Installed(file.c_str()));
+  std::erase_if(paths, [this](const std::string& path) {
+    return !Has("missing:" + absl::Base64Escape(path));
+  });
+  return ForTerminal(absl::StrJoin(paths, ", "));
 }
 
 std::vector<std::string> Probe::Request(const DesiredMember& member) const {
@@ -329,7 +340,7 @@ void Probe::Describe(const DesiredMember& member, const DesiredState& desired,
         (Value("version").empty() || Has("unfinished-package")) && package_hash.empty();
     m.restart_cause = RestartCause(member, package_hash);
     m.newer_files = NewerFiles(member);
-    m.missing_files = ForTerminal(FileText("missing"));
+    m.missing_files = MissingFiles(member);
     m.is_disabled = m.is_installed && Has("disabled");
     m.has_failed_over = m.is_installed && Has("failover");
     for (const char* file : {init::kBackupCredentials, init::kCaCertificate, init::kRevocationList,

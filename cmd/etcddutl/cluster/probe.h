@@ -60,6 +60,7 @@ class Probe {
 
  private:
   bool HasSecretOf(const DesiredMember& member) const;
+  std::string MissingFiles(const DesiredMember& member) const;
   std::string NewerFiles(const DesiredMember& member) const;
   void DescribeRevocations(const DesiredMember& member, const DesiredState& desired,
                            Machine& m) const;

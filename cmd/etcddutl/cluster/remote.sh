@@ -86,9 +86,7 @@ probe() {
   print_copies "$1"
   print_settings
   shift 5
-  missing=
-  for file; do [ -e "$file" ] || missing=${missing:+$missing, }$file; done
-  echo "missing $(printf %s "$missing" | base64 -w 0)"
+  for file; do [ -e "$file" ] || echo "missing:$(printf %s "$file" | base64 -w 0)"; done
   cd /etc/etcdd || return 0
   for file in .installed.env .started.env .new-secrets .restore .applied.log membership.log \
     clients.crl .issued.pem server.crt; do

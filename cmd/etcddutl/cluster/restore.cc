@@ -47,7 +47,7 @@ Words WithData(const Host& host, Words words) {
   return words;
 }
 
-RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe) {
+RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe, bool has_quorum) {
   RestoreMachine described;
   described.name = m.name;
   described.fault = m.fault;
@@ -60,7 +60,7 @@ RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe) {
   described.has_edited_settings = probe.HasUntriedSettings();
   described.lacks_program = m.lacks_program;
   described.has_other_revocations = m.has_more_revocations || m.has_outdated_list;
-  described.is_left_behind = m.is_left_behind;
+  described.is_left_behind = m.is_left_behind || (has_quorum && m.role == Role::kNone);
   described.has_data = m.has_data;
   described.runs = m.service >= Service::kStarting;
   described.has_leader = m.has_leader;
@@ -156,7 +156,7 @@ class Restorer {
       }
       if (m.is_removed && !m.is_installed) continue;
       hosts_.push_back(&reading_.hosts[i]);
-      facts.machines.push_back(RestoreMachineOf(m, reading_.hosts[i].probe));
+      facts.machines.push_back(RestoreMachineOf(m, reading_.hosts[i].probe, facts.has_quorum));
     }
     InParallel(hosts_.size(), [&](size_t i) { ReadRecord(*hosts_[i], facts.machines[i]); });
     facts.may_have_used_auth = std::ranges::any_of(facts.machines, &RestoreMachine::has_served) &&
@@ -421,8 +421,8 @@ class Restorer {
     if (step.action == kFinishStale) {
       return absl::FailedPreconditionError(absl::StrCat(
           "the interrupted restore of ", state,
-          " had taken effect, and has ended. The cluster keeps what clients have changed since ",
-          "then. To go back once more, repeat the command"));
+          " had taken effect, and has ended. Clients may have changed keys or users since then, ",
+          "and the cluster keeps that. To go back once more, repeat the command"));
     }
     for (const Machine& m : reading_.facts.machines) {
       if (!m.is_standby || m.role != Role::kVoter) continue;
@@ -496,6 +496,7 @@ absl::Status Restore(const Options& options, const RestoreTarget& target,
                      const std::string& package) {
   RestoreRun run;
   run.aborts = target.aborts;
+  run.ignores_unreachable = options.ignores_unreachable;
   ETCDD_ASSIGN_OR_RETURN(run.new_id, init::RandomHex(8));
   std::string source = target.backup;
   if (!target.aborts && !target.backup.empty() && !absl::StrContains(target.backup, "://")) {

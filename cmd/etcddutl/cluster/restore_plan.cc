@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/etcddutl/cluster/plan.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -161,8 +162,10 @@ class RestorePlanner {
     if (const M* m = Find(&M::has_other_revocations); m != nullptr && Find(is_blank) != nullptr) {
       return Refuse(absl::StrCat(
           "the folder of ", m->name, " lacks revocations, so a new machine could let revoked ",
-          "clients in. Use the newest copy of the directory, or copy a member's ",
-          "/etc/etcdd/clients.crl into each member's folder"));
+          "clients in. Use the newest copy of the directory. Or copy a member's ",
+          "/etc/etcdd/clients.crl into each member's folder, and repeat any `etcddutl init "
+          "revoke` ",
+          "that is not applied yet"));
     }
     return On(is_blank, kInstall, "Install ", " without a start");
   }
@@ -361,6 +364,12 @@ class RestorePlanner {
              (m.runs || m.since_stop != SinceStop::kHasRun);
     };
     if (!step && !run_.taken.contains(kStartOld)) {
+      const M* const unseen =
+          Find([](const M& m) { return IsUnreachedMember(m) && !m.has_failed_step; });
+      if (unseen != nullptr && !facts_.has_quorum && !run_.ignores_unreachable &&
+          Find([&](const M& m) { return must_run(m) && !m.runs; }) != nullptr) {
+        return Unreached(*unseen, kMayHaveFailedOver);
+      }
       step = On(must_run, kStartOld, "Start ", " with the old data");
     }
     if (!step) step = On(&M::HasRecord, kGiveUp, "Delete the restored data and its record on ");

@@ -55,7 +55,7 @@ struct RestoreMachine {
   bool has_edited_settings = false;  // since the member's last start
   bool lacks_program = false;
   bool has_other_revocations = false;  // its machine or the directory has more than its folder
-  bool is_left_behind = false;         // by a failover
+  bool is_left_behind = false;         // the cluster has gone on without it, as by a failover
   bool has_data = false;
   bool runs = false;
   bool has_leader = false;
@@ -123,7 +123,8 @@ struct RestoreStep {
 // The command, and what its run has done so far.
 struct RestoreRun {
   bool aborts = false;
-  std::string new_id;  // for the choice, if this run makes one
+  bool ignores_unreachable = false;  // an abort may start members without seeing all
+  std::string new_id;                // for the choice, if this run makes one
   std::string request;
   std::string file;                      // the snapshot file's name; empty for an archive
   std::string members_flag;              // --initial-cluster=...

@@ -46,7 +46,7 @@ class ClusterDirectory {
   // Locks the directory for the object's lifetime, and reads the members' settings.
   static absl::StatusOr<ClusterDirectory> Open(const std::string& path);
   // Like Open, but gives `fault` the first error in a member's settings. It keeps only the name and
-  // addresses of such a member, or leaves it out. Change nothing through the result.
+  // addresses of such a member, or leaves it out. Change only revocations through the result.
   static absl::StatusOr<ClusterDirectory> OpenPartly(const std::string& path, absl::Status& fault);
 
   // Both are sorted by name. There is at least one member.

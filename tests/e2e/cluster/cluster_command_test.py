@@ -134,6 +134,9 @@ class ClusterCommandTest(cluster_case.ClusterCase):
 
         revoke("merged", "cp old/m2/clients.crl copy/m2")
         revoke("typo", "sed -i '$a ETCD_QUOTA_BACKEND_BYTES=8Gi' copy/*/etcdd.env", "8Gi")
+        revoke("renewed", f"etcddutl init renew --only renewed --dir old && {APPLY} --dir old && "
+                          "cp old/renewed/* cluster/renewed && "
+                          "sed -i '$a ETCD_QUOTA_BACKEND_BYTES=8Gi' copy/*/etcdd.env", "8Gi")
         revoke("incomplete", "rm copy/m2/server.key", "server.key")
         revoke("keyless", f"etcddutl init client other --dir old && {APPLY} --dir old && "
                           "rm -r copy/ca")
@@ -143,6 +146,8 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do(f"rm -r cluster/app && etcddutl init client app && {NEW_SETTING}")
         desk.do(f"{APPLY} --allow-downtime && etcddutl init revoke app --dir old")
         self.fails(APPLY + " --dir old", "--overwrite", "a key that is not revoked")
+        desk.do("rm -r old/ca")
+        self.fails("etcddutl cluster status --dir old", "a key that is not revoked")
 
     def test_a_revocation_beside_a_held_lock(self):
         desk, m1, m2 = self.create(2)
@@ -205,7 +210,12 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         m1.do("mv /etc/jwt.key /etc/jwt.old")
         for command in APPLY, "etcddutl cluster status":
             self.fails(command, "would not start again", "/etc/jwt.key")
+        before = self.processes()
+        desk.do("echo ETCD_CLIENT_CERT_FILE=/has/no/effect >>cluster/m1/etcdd.env")
+        self.fails(APPLY + " --allow-downtime", "would not start again")
+        self.assertEqual(self.processes(), before)
         m1.do("mv /etc/jwt.old /etc/jwt.key")
+        desk.do(APPLY + " --allow-downtime")
 
         desk.do("cp -r cluster moved && sed -i s,/mnt/backups,/mnt/other, moved/m1/etcdd.env")
         m1.do("""echo '{"level":"error","msg":"last week"}' >>/run/etcdd.log""")

@@ -199,12 +199,25 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.assert_all_have("hello")
 
     def test_abort_starts_no_member_that_a_failover_has_removed(self):
-        desk, m1, m2 = self.create(2)
+        desk, m1, *_ = self.create()
         desk.do(SAVE)
-        self.interrupt([m1, m2], "*phase.marking")
-        m1.do("etcddutl failover --yes --env-file /etc/default/etcdd && systemctl start etcdd")
+        self.interrupt(self.members, "*phase.marking")
+        m1.do("etcddutl failover --yes --env-file /etc/default/etcdd")
+        self.wrap_ssh('[ "$1" != root@10.0.0.1 ] || exit 255')
+        self.fails(ABORT, "add --ignore-unreachable")
+        m1.do("systemctl start etcdd")
+        self.assertNotIn("Start", self.fails(ABORT + " --dry-run", "cannot reach m1"))
+        self.wrap_ssh("")
         self.assertIn("Start m1 with the old data", desk.do(ABORT))
-        self.assertEqual(m2.servers(), [])
+        self.assertEqual(self.processes()[1:], [[], []])
+
+    def test_abort_goes_on_without_a_lost_machine(self):
+        desk, *members = self.create()
+        desk.do(SAVE)
+        self.interrupt(members, "*phase.marking")
+        self.wrap_ssh('[ "$1" != root@10.0.0.1 ] || exit 255')
+        self.fails(ABORT + " --ignore-unreachable", "cannot reach m1")
+        self.assert_value(desk, "greeting", "later", "https://10.0.0.2:2379")
 
     def test_a_repeated_command_does_not_claim_users_that_have_changed(self):
         desk, m1 = self.create(1)

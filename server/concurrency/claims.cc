@@ -1,5 +1,6 @@
 #include "server/concurrency/claims.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace etcdd::concurrency {
@@ -17,7 +18,7 @@ Claim::~Claim() {
 
 void Claim::Grant(int64_t revision) {
   Leave();
-  if (IsUnused(revision)) use_->unused_revision = 0;
+  use_->granted = std::max(use_->granted, revision);
 }
 
 void Claim::Leave() {

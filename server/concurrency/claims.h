@@ -6,6 +6,7 @@
 //
 // Confined to the loop.
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -19,8 +20,9 @@ class Claims {
   struct Use {
     int claims = 0;  // objects
     int live = 0;    // those still entering or waiting
-    // At which one of them created the key; 0: none did, or a client was told that it has the key.
-    int64_t unused_revision = 0;
+    // Create revisions of the key. A request may be granted it before its creator has its answer.
+    int64_t created = 0;  // the last by one of these requests
+    int64_t granted = 0;  // the last that a client was told to hold
   };
   std::unordered_map<std::string, Use> uses_;
 };
@@ -35,9 +37,11 @@ class Claim {
 
   const std::string& key() const { return key_; }
   // The request has created the key at this revision.
-  void Created(int64_t revision) { use_->unused_revision = revision; }
+  void Created(int64_t revision) { use_->created = std::max(use_->created, revision); }
   // Whether a request of this member created the key at `revision`, and none was granted it.
-  bool IsUnused(int64_t revision) const { return use_->unused_revision == revision; }
+  bool IsUnused(int64_t revision) const {
+    return use_->created == revision && use_->granted < revision;
+  }
   // The request was told that it holds the key of `revision`, which from now on is the client's.
   void Grant(int64_t revision);
   // The request no longer wants the key.

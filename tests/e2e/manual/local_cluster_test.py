@@ -53,13 +53,17 @@ class ScriptTest(LocalClusterTest):
         script = self.launch()
         self.line(script, "etcdd3 ended with code 1")
         advice = self.line(script, "has already been bootstrapped").split("`")
-        # The two commands, as they are printed.
+        # The three commands, as they are printed.
         ctl = Etcdctl(",".join(m.endpoint for m in self.members[:2]))
         for command in advice[1], advice[3]:
             words = command.split()
             self.assertEqual(words.pop(0), "etcdctl")
             self.until(command, lambda words=words: ctl.run(*words).code == 0)
         script.send_signal(signal.SIGUSR1)
+        listed = ctl.run("member", "list").out
+        learner, = (line.split(",")[0] for line in listed.splitlines() if line.endswith("true"))
+        promote = advice[5].replace("ID", learner).split()[1:]
+        self.until(advice[5], lambda: ctl.run(*promote).code == 0)
         self.until("its return", lambda: self.clients[self.members[2]].value(b"k") == b"v")
 
     def test_says_when_no_member_is_left(self):

@@ -19,7 +19,7 @@ from checked_writer import CheckedWriter
 
 _INSTALL = """apt-get update -qq
 apt-get install -qq --no-install-recommends iproute2 openssh-server systemd
-apt-get install -qq --no-install-recommends /shared/etcdd_*.deb
+apt-get install -qq /shared/etcdd_*.deb
 dpkg --purge etcdd  # what it needs stays, because the machines reach no mirror
 ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
 cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys

@@ -21,6 +21,10 @@ namespace {
 
 using MethodKind = rpc::Dispatcher::MethodKind;
 
+bool IsRepeatable(std::string_view method) {
+  return rpc::MethodAt(method).proxy == rpc::Proxy::kRepeat;
+}
+
 // The ranges that a request may write; for a transaction, whichever way its compares turn out.
 std::vector<KeyRange> WritesOf(const rpc::Method& method, const std::string& body) {
   if (method.proxy == rpc::Proxy::kOnceAndDrop) return {{"", std::string(kToTheEnd)}};
@@ -60,7 +64,7 @@ class GrpcProxy::PassedStream final : private AnswerHandler,
 
   void Begin(Upstream* upstream) {
     RequestStart start{std::string(stream_->method()), MetadataOf(*stream_), stream_->deadline()};
-    request_ = upstream->Start(std::move(start), this);
+    request_ = upstream->Start(std::move(start), IsRepeatable(stream_->method()), this);
     auto self = shared_from_this();
     rpc::Stream::Events events;
     events.on_message = [self](std::string_view message) {
@@ -68,7 +72,7 @@ class GrpcProxy::PassedStream final : private AnswerHandler,
       if (!self->space_->EnterRequest(self->stream_->method(), &body)) {
         return self->stream_->Finish(MalformedRequest());
       }
-      if (self->request_ != nullptr) self->request_->Send(body);
+      if (self->request_ != nullptr) self->request_->Send(std::move(body));
     };
     events.on_half_close = [self] {
       if (self->request_ != nullptr) self->request_->CloseSend();
@@ -113,6 +117,9 @@ GrpcProxy::GrpcProxy(Upstream* upstream, const KeySpace* space, MemberNames* nam
   metrics->AddGaugeFunction("etcd_grpc_proxy_cache_keys_total",
                             "Total number of keys/ranges cached", {},
                             [this] { return static_cast<double>(cache_.size()); });
+  metrics->AddGaugeFunction("etcdd_grpc_proxy_waiting_requests",
+                            "Calls and streams that wait for a member to take them", {},
+                            [upstream] { return static_cast<double>(upstream->waiting()); });
   for (const rpc::Method& method : rpc::Methods()) {
     if (method.proxy == rpc::Proxy::kNever) continue;
     const google::protobuf::MethodDescriptor& described = rpc::DescriptorOf(method);
@@ -205,7 +212,7 @@ void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,
       absl::HashOf(call->memory_owner(), call->metadata(rpc::kProxiedConnectionKey).value_or(""));
   start.metadata.emplace_back(rpc::kProxiedConnectionKey, absl::StrCat(connection));
   Upstream::Cancel cancel = upstream_->Ask(
-      std::move(start), std::move(body), rpc::MethodAt(method).proxy == rpc::Proxy::kRepeat,
+      std::move(start), std::move(body), IsRepeatable(method),
       [this, method, began = upstream_->loop().now(), answer = std::move(answer)](
           absl::Status status, std::string reply) mutable {
         if (options_.log_requests) {

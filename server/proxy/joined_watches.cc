@@ -71,7 +71,8 @@ JoinedWatches::JoinedWatches(Upstream* upstream, const KeySpace* space,
       resumes_(resumes),
       progress_timer_([this] { RequestProgress(); }),
       refresh_timer_([this] { Refresh(); }),
-      resume_timer_([this] { Open(); }) {
+      resume_timer_([this] { Open(); }),
+      no_leader_timer_([this] { FailClients(base::ApiError(base::ErrorId::kNoLeader)); }) {
   Open();
 }
 
@@ -86,7 +87,7 @@ void JoinedWatches::RemoveClient(Client* client) {
 void JoinedWatches::Open() {
   answered_ = false;
   creating_.clear();
-  request_ = upstream_->Start(start_, this);
+  request_ = upstream_->Start(start_, /*repeatable=*/true, this);
   // Without a watch, only a member that does not look at the watches answers this (WATCH-036).
   SendProgressRequest();
   progress_comes_early_ = false;
@@ -160,6 +161,7 @@ void JoinedWatches::Drop(SharedWatch* shared) {
 void JoinedWatches::OnMessage(std::string_view message) {
   WatchResponse response;
   if (!ParseWatchResponse(message, *space_, &response)) return;
+  no_leader_timer_.Cancel();
   if (!std::exchange(answered_, true)) progress_comes_early_ = !response.created();
   if (response.header().revision() >= header_.revision()) header_ = response.header();
   if (response.created()) {
@@ -353,7 +355,7 @@ void JoinedWatches::RequestProgress() {
 
 void JoinedWatches::Refresh() {
   if (request_ == nullptr || progress_comes_early_) return;
-  if (!shared_.empty()) SendProgressRequest();
+  if (answered_ && !shared_.empty()) SendProgressRequest();
   refresh_timer_.Schedule(&upstream_->loop().timers(), upstream_->loop().now() + kRefreshInterval);
 }
 
@@ -397,19 +399,16 @@ void JoinedWatches::OnStreamProgress(const etcdserverpb::ResponseHeader& header)
 void JoinedWatches::OnEnd(RequestEnd end) {
   request_ = nullptr;
   by_spec_.clear();
-  // A lost member is followed by another one. When there is none, those who want a leader hear of
-  // it; so does everybody of a refusal.
-  const bool wants_leader =
-      std::any_of(start_.metadata.begin(), start_.metadata.end(),
-                  [](const auto& field) { return field.first == "hasleader"; });
   const bool lost =
       end.status.ok() || absl::IsUnavailable(end.status) || absl::IsCancelled(end.status);
   if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
   if (!resumes_ || !lost) return FailClients(end.status);
-  if (wants_leader && !answered_ && !end.untouched) {
-    return FailClients(base::ApiError(base::ErrorId::kNoLeader));
+  if (base::IsApiError(end.status, base::ErrorId::kNoLeader)) {
+    // The upstream has offered a stream without an answer to all connected members.
+    if (!answered_) return FailClients(end.status);
+    no_leader_timer_.Schedule(&upstream_->loop().timers(),
+                              upstream_->loop().now() + kOtherLeaderWaitMax);
   }
-  if (base::IsApiError(end.status, base::ErrorId::kNoLeader)) return FailClients(end.status);
   resume_timer_.Schedule(
       &upstream_->loop().timers(),
       upstream_->loop().now() + (answered_ ? absl::ZeroDuration() : kResumeDelay));
@@ -417,6 +416,9 @@ void JoinedWatches::OnEnd(RequestEnd end) {
 
 void JoinedWatches::FailClients(const absl::Status& status) {
   failed_ = true;
+  request_ = nullptr;
+  resume_timer_.Cancel();
+  no_leader_timer_.Cancel();
   const std::vector<Client*> clients = clients_;
   for (Client* const client : clients) client->OnFailed(status);
 }

@@ -8,9 +8,9 @@
 // stream at one member, for clients who are the same to it (who they are, whether they want a
 // leader).
 //
-// When the connection is lost, the watches go on at another member from where they are. A client
-// that does not read its events is set aside, without holding up others or filling memory; what it
-// missed comes from history.
+// When the connection is lost, the watches go on from where they are, as soon as a member takes
+// them. A client that does not read its events is set aside, without holding up others or filling
+// memory; what it missed comes from history.
 //
 // Confined to the loop.
 
@@ -40,8 +40,11 @@ inline constexpr absl::Duration kProgressWaitMax = absl::Seconds(5);
 // How often the member is asked how far quiet watches have got. After a lost connection they go on
 // from there, and not from their last event, which may be compacted.
 inline constexpr absl::Duration kRefreshInterval = absl::Seconds(1);
-// Between two tries to go on when no member can be reached.
+// Between two tries to go on, after a stream has ended without an answer.
 inline constexpr absl::Duration kResumeDelay = absl::Milliseconds(500);
+// After a member has ended the watches with `no leader`, their clients get that error unless
+// another member takes the watches within this time.
+inline constexpr absl::Duration kOtherLeaderWaitMax = absl::Seconds(3);
 // A fragmented response of up to this size is reassembled and sent to all watchers. Each watcher
 // reads a longer one by itself (long_response.h).
 inline constexpr size_t kGatheredBytesMax = 8 << 20;
@@ -190,6 +193,7 @@ class JoinedWatches final : private AnswerHandler {
   net::Timer progress_timer_;
   net::Timer refresh_timer_;
   net::Timer resume_timer_;
+  net::Timer no_leader_timer_;
 };
 
 }  // namespace etcdd::proxy

@@ -6,6 +6,7 @@
 
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
+#include "server/base/retry_elsewhere.h"
 
 namespace etcdd::proxy {
 
@@ -22,6 +23,9 @@ class KeepAliveSession final : public std::enable_shared_from_this<KeepAliveSess
       RequestStart start;
       start.method = "/etcdserverpb.Lease/LeaseKeepAlive";
       start.metadata = metadata_;
+      // With this field, a member without a leader gives the stream up at once, as for etcd's Go
+      // client, and the leases stay alive at another. Its metrics have this value for no field.
+      start.metadata.emplace_back(base::kClientVersionKey, "unknown");
       joined.renewals = std::make_unique<JoinedRenewals>(service_->upstream_, std::move(start));
     }
     ++joined.clients;
@@ -97,7 +101,7 @@ void JoinedRenewals::Forget(KeepAliveSession* client) {
 void JoinedRenewals::Renew(KeepAliveSession* client, int64_t lease) {
   if (request_ == nullptr) {
     answered_ = false;
-    request_ = upstream_->Start(start_, this);
+    request_ = upstream_->Start(start_, /*repeatable=*/true, this);
   }
   pending_.push_back({client, lease});
   etcdserverpb::LeaseKeepAliveRequest request;
@@ -122,7 +126,7 @@ void JoinedRenewals::OnEnd(RequestEnd end) {
   const std::deque<PendingRenewal> pending = std::exchange(pending_, {});
   if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
   const bool lost = absl::IsUnavailable(end.status) && answered_;
-  // A member answers in order: it refused the first one. Where none can be reached, all fail.
+  // A member answers in order: it refused the first one. Where none can serve, all fail.
   const size_t refused = lost ? 0 : absl::IsUnavailable(end.status) ? pending.size() : 1;
   std::set<KeepAliveSession*> failed;
   for (size_t i = 0; i < pending.size(); ++i) {

@@ -23,7 +23,7 @@ LongResponse::LongResponse(Upstream* upstream, const KeySpace* space, RequestSta
 
 void LongResponse::Open() {
   to_skip_ = passed_;
-  request_ = upstream_->Start(start_, this);
+  request_ = upstream_->Start(start_, /*repeatable=*/true, this);
   request_->Hold(held_);
   request_->Send(CreateRequest(spec_, revision_).SerializeAsString());
 }

@@ -27,6 +27,17 @@ void Answer(net::Http1Exchange& exchange, int status, std::string body,
   exchange.Respond(std::move(response));
 }
 
+// `status` is that of a read.
+void AnswerHealth(net::Http1Exchange& exchange, const absl::Status& status) {
+  // With authentication on, a member refuses the proxy's read, which is an answer too.
+  const bool healthy = status.ok() || absl::IsPermissionDenied(status) ||
+                       status.message() == base::ApiError(base::ErrorId::kUserEmpty).message();
+  if (healthy) return Answer(exchange, 200, http::HealthText(""));
+  const std::string reason = absl::IsDeadlineExceeded(status) ? "context deadline exceeded"
+                                                              : std::string(status.message());
+  Answer(exchange, 503, http::HealthText(absl::StrCat("GET ERROR:", reason)) + "\n");
+}
+
 // Fetches one page of a member. Holds itself until it has answered.
 class Fetch final : public net::Http1AnswerHandler {
  public:
@@ -85,23 +96,19 @@ void Pages::Serve(std::shared_ptr<net::Http1Exchange> exchange) {
 }
 
 void Pages::ServeHealth(std::shared_ptr<net::Http1Exchange> exchange) {
+  // The read would wait for a connection, and a probe would learn the cause late or never.
+  if (const absl::Status reachable = upstream_->reachability(); !reachable.ok()) {
+    return AnswerHealth(*exchange, reachable);
+  }
   etcdserverpb::RangeRequest request;
   request.set_key("a");
   RequestStart start;
   start.method = "/etcdserverpb.KV/Range";
   start.deadline = upstream_->loop().now() + kHealthWaitMax;
-  upstream_->Ask(
-      std::move(start), request.SerializeAsString(), true,
-      [exchange = std::move(exchange)](const absl::Status& status, const auto&) {
-        // With authentication on, a member refuses the proxy's read, which is an answer too.
-        const bool healthy =
-            status.ok() || absl::IsPermissionDenied(status) ||
-            status.message() == base::ApiError(base::ErrorId::kUserEmpty).message();
-        if (healthy) return Answer(*exchange, 200, http::HealthText(""));
-        const std::string reason = absl::IsDeadlineExceeded(status) ? "context deadline exceeded"
-                                                                    : std::string(status.message());
-        Answer(*exchange, 503, http::HealthText(absl::StrCat("GET ERROR:", reason)) + "\n");
-      });
+  upstream_->Ask(std::move(start), request.SerializeAsString(), true,
+                 [exchange = std::move(exchange)](const absl::Status& status, const auto&) {
+                   AnswerHealth(*exchange, status);
+                 });
 }
 
 void Pages::ServeMemberMetrics(std::shared_ptr<net::Http1Exchange> exchange) {

@@ -5,9 +5,11 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/retry_elsewhere.h"
 #include "server/base/write_answer.h"
@@ -39,13 +41,20 @@ bool IsOfGoClient(const RequestStart& start) {
 class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
  public:
   Member(Upstream* upstream, net::DialTarget target)
-      : upstream_(upstream), target_(std::move(target)), retry_timer_([this] { Connect(); }) {
+      : upstream_(upstream),
+        number_(++upstream->last_member_number_),
+        target_(std::move(target)),
+        retry_timer_([this] { Connect(); }) {
     Connect();
   }
   ~Member() { upstream_->loop().Forget(this); }
 
+  uint64_t number() const { return number_; }
   const net::DialTarget& target() const { return target_; }
   GrpcLink* link() const { return link_ != nullptr && link_->ready() ? link_.get() : nullptr; }
+  bool IsConnectedAndNotIn(const std::vector<uint64_t>& numbers) const {
+    return link() != nullptr && std::ranges::find(numbers, number_) == numbers.end();
+  }
   // Connects no more; gone() once its requests have ended.
   void Retire() {
     attempt_ = nullptr;
@@ -88,8 +97,9 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
   void OnLinkClosing(GrpcLink* link, const absl::Status& why, bool over) override {
     if (link == link_.get()) {
       former_.push_back(std::move(link_));
-      if (why.ok() || upstream_->loop().now() - ready_since_ > kReconnectDelayMax) {
-        // It may be there again already; requests that come now wait for the answer.
+      const absl::Duration ready_since = std::exchange(ready_since_, absl::InfiniteDuration());
+      if (why.ok() || upstream_->loop().now() - ready_since > kReconnectDelayMax) {
+        // It may be there again already.
         Connect();
       } else {
         Retry(why);
@@ -112,39 +122,39 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
     }
     retry_timer_.Schedule(&upstream_->loop().timers(), upstream_->loop().now() + delay_);
     delay_ = std::min(delay_ * 2, kReconnectDelayMax);
-    upstream_->OnUnreachable(why);
+    upstream_->last_error_ = why;
   }
 
   Upstream* const upstream_;
+  const uint64_t number_;  // never used again
   const net::DialTarget target_;
   std::unique_ptr<net::Dialer::Attempt> attempt_;
   std::unique_ptr<GrpcLink> link_;
   std::vector<std::unique_ptr<GrpcLink>> former_;  // closing, with requests
   std::vector<std::unique_ptr<GrpcLink>> over_;    // destroyed at the next turn
   absl::Duration delay_ = kReconnectDelayMin;
-  absl::Duration ready_since_ = -absl::InfiniteDuration();
-  bool reported_ = false;  // that it cannot be reached
+  absl::Duration ready_since_ = absl::InfiniteDuration();  // infinite while link_ is not ready
+  bool reported_ = false;                                  // that it cannot be reached
   net::Timer retry_timer_;
 };
 
-// A unary request through all its tries.
+// A request with one message in each direction, which owns itself and keeps its own deadline.
 class Upstream::Unary final : private AnswerHandler {
  public:
-  Unary(Upstream* upstream, RequestStart start, std::string message, bool repeatable, Answer answer)
-      : upstream_(upstream),
-        start_(std::move(start)),
-        message_(std::move(message)),
-        repeatable_(repeatable),
-        tries_left_(std::max<size_t>(upstream->endpoints(), 2)),
-        answer_(std::move(answer)),
-        deadline_timer_([this] { End(base::AnswerAtDeadline(IsOfGoClient(start_))); }) {}
+  Unary(bool is_of_go_client, Answer answer)
+      : answer_(std::move(answer)),
+        deadline_timer_([this, is_of_go_client] { End(base::AnswerAtDeadline(is_of_go_client)); }) {
+  }
 
-  void Begin(std::shared_ptr<Unary> self) {
+  void Begin(std::shared_ptr<Unary> self, Upstream* upstream, RequestStart start,
+             std::string message, bool repeatable) {
     self_ = std::move(self);
-    if (start_.deadline != absl::InfiniteDuration()) {
-      deadline_timer_.Schedule(&upstream_->loop().timers(), start_.deadline);
+    if (start.deadline != absl::InfiniteDuration()) {
+      deadline_timer_.Schedule(&upstream->loop().timers(), start.deadline);
     }
-    Try();
+    request_ = upstream->Start(std::move(start), repeatable, this);
+    request_->Send(std::move(message));
+    request_->CloseSend();
   }
 
   void Cancel() {
@@ -153,20 +163,11 @@ class Upstream::Unary final : private AnswerHandler {
   }
 
  private:
-  void Try() {
-    --tries_left_;
-    reply_.reset();
-    request_ = upstream_->Start(start_, this);
-    request_->Send(message_);
-    request_->CloseSend();
-  }
-
   void OnMessage(std::string_view message) override { reply_.emplace(message); }
 
   void OnEnd(RequestEnd end) override {
-    const bool lost = repeatable_ && end.lost;
-    if ((end.untouched || lost) && tries_left_ > 0) return Try();
-    if (end.untouched) end.status = base::RetryElsewhere();
+    // A member sends a reply only after a success, so the lost status is known.
+    if (end.lost && reply_.has_value()) end.status = absl::OkStatus();
     if (end.status.ok() && !reply_.has_value()) {
       end.status = absl::InternalError("the member answered without a message");
     }
@@ -181,11 +182,6 @@ class Upstream::Unary final : private AnswerHandler {
     if (answer) answer(std::move(status), std::move(reply_).value_or(""));
   }
 
-  Upstream* const upstream_;
-  const RequestStart start_;
-  const std::string message_;
-  const bool repeatable_;
-  size_t tries_left_;
   Answer answer_;
   std::unique_ptr<Request> request_;
   std::optional<std::string> reply_;
@@ -193,39 +189,134 @@ class Upstream::Unary final : private AnswerHandler {
   std::shared_ptr<Unary> self_;  // until it is over
 };
 
+// --- one request
+
+Upstream::Request::Request(Upstream* upstream, RequestStart start, bool repeatable,
+                           AnswerHandler* handler)
+    : upstream_(upstream),
+      start_(std::move(start)),
+      repeatable_(repeatable),
+      handler_(handler),
+      timer_([this] { OnTimer(); }) {
+  for (const auto& [name, value] : start_.metadata) bytes_ += name.size() + value.size();
+}
+
 Upstream::Request::~Request() {
-  if (waits_) upstream_->waiting_.remove(this);
-  if (link_ != nullptr) link_->Cancel(id_);
+  LeaveQueue();
+  if (state_ == State::kSent) link_->Cancel(id_);
 }
 
-void Upstream::Request::Bind(GrpcLink* link) {
-  waits_ = false;
-  link_ = link;
-  id_ = link->Open(start_, this);
-  if (held_) link->Hold(id_, true);
-  for (const std::string& message : std::exchange(unsent_, {})) link->Send(id_, message);
-  if (send_closed_) link->CloseSend(id_);
-}
-
-void Upstream::Request::Send(std::string_view message) {
-  if (waits_) unsent_.emplace_back(message);
-  if (link_ != nullptr) link_->Send(id_, message);
+void Upstream::Request::Send(std::string message) {
+  if (state_ == State::kSent) link_->Send(id_, message);
+  if (!has_all_messages_) return;
+  const size_t bytes = sizeof(std::string) + message.size();
+  bytes_ += bytes;
+  messages_.push_back(std::move(message));
+  if (state_ == State::kWaiting) {
+    upstream_->waiting_bytes_ += bytes;
+    RejectIfQueueIsFull();
+  } else if (bytes_ > upstream_->options_.waiting_bytes_max) {
+    DropMessages();
+  }
 }
 
 void Upstream::Request::CloseSend() {
   send_closed_ = true;
-  if (link_ != nullptr) link_->CloseSend(id_);
+  if (state_ == State::kSent) link_->CloseSend(id_);
 }
 
 void Upstream::Request::Hold(bool hold) {
   held_ = hold;
-  if (link_ != nullptr) link_->Hold(id_, hold);
+  if (state_ == State::kSent) link_->Hold(id_, hold);
+}
+
+void Upstream::Request::SendOrWait() {
+  const Member* member = upstream_->NextUntried(tried_);
+  if (member == nullptr && !timer_.scheduled()) member = upstream_->FirstConnected(tried_);
+  if (member != nullptr) return SendTo(*member);
+  if (state_ == State::kWaiting) return;
+  state_ = State::kWaiting;
+  place_ = upstream_->waiting_.insert(upstream_->waiting_.end(), this);
+  upstream_->waiting_bytes_ += bytes_;
+  RejectIfQueueIsFull();
+}
+
+void Upstream::Request::SendTo(const Member& member) {
+  LeaveQueue();
+  timer_.Cancel();
+  std::erase(tried_, member.number());
+  tried_.push_back(member.number());
+  state_ = State::kSent;
+  link_ = member.link();
+  id_ = link_->Open(start_, this);
+  if (held_) link_->Hold(id_, true);
+  for (const std::string& message : messages_) link_->Send(id_, message);
+  if (send_closed_) link_->CloseSend(id_);
+}
+
+void Upstream::Request::LeaveQueue() {
+  if (state_ != State::kWaiting) return;
+  state_ = State::kOutside;
+  upstream_->waiting_.erase(place_);
+  upstream_->waiting_bytes_ -= bytes_;
+}
+
+void Upstream::Request::RejectIfQueueIsFull() {
+  if (upstream_->waiting_bytes_ <= upstream_->options_.waiting_bytes_max) return;
+  if (!std::exchange(upstream_->reported_full_, true)) {
+    ETCDD_LOG(kWarn, "too many requests wait for an endpoint, so further ones are refused",
+              {{"requests", upstream_->waiting_.size()}});
+  }
+  LeaveQueue();
+  DropMessages();
+  state_ = State::kRejected;
+  timer_.Schedule(&upstream_->loop().timers(), upstream_->loop().now());
+}
+
+void Upstream::Request::DropMessages() {
+  has_all_messages_ = false;
+  std::vector<std::string>().swap(messages_);
+}
+
+void Upstream::Request::OnTimer() {
+  if (state_ == State::kWaiting) return SendOrWait();
+  state_ = State::kOutside;
+  handler_->OnEnd({base::RetryElsewhere()});  // may destroy this
+}
+
+void Upstream::Request::OnMessage(std::string_view message) {
+  DropMessages();
+  handler_->OnMessage(message);  // may destroy this
+}
+
+bool Upstream::Request::MaySendAgain(const RequestEnd& end) {
+  if (!has_all_messages_) return false;
+  if (end.untouched || base::IsRetryElsewhere(end.status)) return true;
+  // The request itself may be what ends the members, so these tries are counted.
+  if (end.lost || base::IsApiError(end.status, base::ErrorId::kStopped)) {
+    return repeatable_ && ++losses_ < std::max<size_t>(upstream_->endpoints(), 2);
+  }
+  // These errors describe one member. The client gets them if no other can be asked.
+  const bool another_may_serve =
+      base::IsApiError(end.status, base::ErrorId::kNotSupportedForLearner) ||
+      (repeatable_ && absl::IsUnavailable(end.status));
+  return another_may_serve && std::ranges::any_of(upstream_->members_, [this](const auto& member) {
+           return member->IsConnectedAndNotIn(tried_);
+         });
 }
 
 void Upstream::Request::OnEnd(RequestEnd end) {
-  link_ = nullptr;
-  handler_->OnEnd(std::move(end));  // may destroy this
+  state_ = State::kOutside;
+  if (!MaySendAgain(end)) {
+    DropMessages();
+    return handler_->OnEnd(std::move(end));  // may destroy this
+  }
+  timer_.Schedule(&upstream_->loop().timers(), upstream_->loop().now() + resend_delay_);
+  resend_delay_ = std::min(resend_delay_ * 2, kResendDelayMax);
+  SendOrWait();
 }
+
+// --- all members
 
 Upstream::Upstream(net::Dialer* dialer, Options options)
     : dialer_(dialer), options_(std::move(options)) {
@@ -264,57 +355,48 @@ std::vector<const net::DialTarget*> Upstream::connected() const {
   return targets;
 }
 
-GrpcLink* Upstream::NextLink() {
+absl::Status Upstream::reachability() const {
+  const bool reachable = std::ranges::any_of(members_, [](const auto& member) {
+    return member->connecting() || member->link() != nullptr;
+  });
+  return reachable ? absl::OkStatus() : last_error_;
+}
+
+const Upstream::Member* Upstream::NextUntried(const std::vector<uint64_t>& tried) {
   for (size_t i = 0; i < members_.size(); ++i) {
-    GrpcLink* const link = members_[turn_++ % members_.size()]->link();
-    if (link != nullptr) return link;
+    const Member* const member = members_[turn_++ % members_.size()].get();
+    if (member->IsConnectedAndNotIn(tried)) return member;
   }
   return nullptr;
 }
 
-std::unique_ptr<Upstream::Request> Upstream::Start(RequestStart start, AnswerHandler* handler) {
-  std::unique_ptr<Request> request(new Request(this, std::move(start), handler));
-  if (GrpcLink* const link = NextLink(); link != nullptr) {
-    request->Bind(link);
-    return request;
+const Upstream::Member* Upstream::FirstConnected(const std::vector<uint64_t>& tried) const {
+  for (const uint64_t number : tried) {
+    for (const auto& member : members_) {
+      if (member->number() == number && member->link() != nullptr) return member.get();
+    }
   }
-  request->waits_ = true;
-  waiting_.push_back(request.get());
-  // Where no connection is being made, it fails; not from within this call.
-  loop().Post(lifetime_.Guard([this] { OnUnreachable(last_error_); }));
+  return nullptr;
+}
+
+std::unique_ptr<Upstream::Request> Upstream::Start(RequestStart start, bool repeatable,
+                                                   AnswerHandler* handler) {
+  std::unique_ptr<Request> request(new Request(this, std::move(start), repeatable, handler));
+  request->SendOrWait();
   return request;
 }
 
 Upstream::Cancel Upstream::Ask(RequestStart start, std::string message, bool repeatable,
                                Answer answer) {
-  auto asked = std::make_shared<Unary>(this, std::move(start), std::move(message), repeatable,
-                                       std::move(answer));
-  asked->Begin(asked);
+  auto asked = std::make_shared<Unary>(IsOfGoClient(start), std::move(answer));
+  asked->Begin(asked, this, std::move(start), std::move(message), repeatable);
   return [asked] { asked->Cancel(); };
 }
 
 void Upstream::OnReady() {
-  while (!waiting_.empty()) {
-    GrpcLink* const link = NextLink();
-    if (link == nullptr) return;  // used up by those before; another is being made
-    Request* const request = waiting_.front();
-    waiting_.pop_front();
-    request->Bind(link);
-  }
-}
-
-void Upstream::OnUnreachable(const absl::Status& why) {
-  last_error_ = why;
-  const bool hope = std::any_of(members_.begin(), members_.end(), [](const auto& member) {
-    return member->connecting() || member->link() != nullptr;
-  });
-  if (hope) return;
-  while (!waiting_.empty()) {
-    Request* const request = waiting_.front();
-    waiting_.pop_front();
-    request->waits_ = false;
-    request->handler_->OnEnd({why, false, false});
-  }
+  reported_full_ = false;
+  // A request that is sent leaves the list, and changes no other.
+  for (auto next = waiting_.begin(); next != waiting_.end();) (*next++)->SendOrWait();
 }
 
 }  // namespace etcdd::proxy

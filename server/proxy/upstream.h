@@ -1,12 +1,17 @@
 #pragma once
 
 // The cluster behind the proxy: a connection to each endpoint, kept and made again, and requests
-// that go to them in turn. A request that finds no connection waits while one is being made, and
-// fails once no endpoint can be reached.
+// that go to them in turn.
+//
+// One rule holds for all requests, unary or streams. A request that no member has seen goes to the
+// next member. If none takes it, it waits until its owner gives it up, or until too much waits.
+// A request that a member may have carried out is sent again only if it is `repeatable`, and never
+// after a part of its answer has arrived.
 //
 // Confined to the loop.
 
 #include <cstddef>
+#include <cstdint>
 #include <list>
 #include <memory>
 #include <string>
@@ -16,9 +21,9 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "server/base/lifetime.h"
 #include "server/net/dialer.h"
 #include "server/net/http2/grpc_link.h"
+#include "server/net/timer_queue.h"
 
 namespace etcdd::proxy {
 
@@ -30,13 +35,23 @@ using net::RequestStart;
 inline constexpr absl::Duration kConnectWaitMax = absl::Seconds(5);
 // Between two tries of an endpoint that cannot be reached: doubled from the first to the last.
 inline constexpr absl::Duration kReconnectDelayMin = absl::Milliseconds(100);
-inline constexpr absl::Duration kReconnectDelayMax = absl::Seconds(3);
+inline constexpr absl::Duration kReconnectDelayMax = absl::Seconds(1);
+// Before a request goes to a member that has had it already: doubled from the first to the last.
+inline constexpr absl::Duration kResendDelayMin = absl::Milliseconds(25);
+inline constexpr absl::Duration kResendDelayMax = absl::Milliseconds(500);
+// Limit for all requests that wait for a member. Each counts with its metadata and messages, plus
+// kWaitingRequestBytes for the state of its call.
+inline constexpr size_t kWaitingBytesMax = 64 << 20;
+inline constexpr size_t kWaitingRequestBytes = 4 << 10;
 
 class Upstream {
+  class Member;
+
  public:
   struct Options {
     std::vector<net::DialTarget> endpoints;  // not empty
     GrpcLink::Options link;                  // of all connections; authority and TLS are theirs
+    size_t waiting_bytes_max = kWaitingBytesMax;
   };
 
   // `dialer` must outlive it. Begins to connect.
@@ -45,45 +60,67 @@ class Upstream {
   Upstream(const Upstream&) = delete;
   Upstream& operator=(const Upstream&) = delete;
 
-  // One request to one endpoint. Destroying it gives up the answer; it must not outlive the
+  // One request through all its tries. Destroying it gives up the answer; it must not outlive the
   // upstream.
   class Request final : private AnswerHandler {
    public:
     ~Request();
-    void Send(std::string_view message);
+    void Send(std::string message);
     void CloseSend();
     // See GrpcLink::Hold.
     void Hold(bool hold);
 
    private:
     friend class Upstream;
-    Request(Upstream* upstream, RequestStart start, AnswerHandler* handler)
-        : upstream_(upstream), start_(std::move(start)), handler_(handler) {}
-    void Bind(GrpcLink* link);
-    void OnMessage(std::string_view message) override { handler_->OnMessage(message); }
+    enum class State {
+      kOutside,   // neither at a member nor in the queue: new, between two tries, or over
+      kWaiting,   // in the upstream's queue
+      kSent,      // at a member
+      kRejected,  // the queue was full; the timer tells the handler
+    };
+
+    Request(Upstream* upstream, RequestStart start, bool repeatable, AnswerHandler* handler);
+    // Sends it to a member if one may have it at this moment, and queues it otherwise.
+    void SendOrWait();
+    void SendTo(const Member& member);
+    void LeaveQueue();
+    void RejectIfQueueIsFull();
+    void DropMessages();
+    bool MaySendAgain(const RequestEnd& end);
+    void OnTimer();
+    void OnMessage(std::string_view message) override;
     void OnEnd(RequestEnd end) override;
 
     Upstream* const upstream_;
     const RequestStart start_;
+    const bool repeatable_;
     AnswerHandler* const handler_;
-    GrpcLink* link_ = nullptr;  // null: waits, or is over
-    int32_t id_ = 0;
-    bool waits_ = false;
-    std::vector<std::string> unsent_;  // while it waits
+    State state_ = State::kOutside;
+    std::list<Request*>::iterator place_;  // while kWaiting
+    GrpcLink* link_ = nullptr;             // while kSent
+    int32_t id_ = 0;                       // likewise
+    // All messages so far, until the answer begins or they are too many to wait.
+    std::vector<std::string> messages_;
+    bool has_all_messages_ = true;
+    size_t bytes_ = kWaitingRequestBytes;  // what it counts in the queue
     bool send_closed_ = false;
     bool held_ = false;
+    std::vector<uint64_t> tried_;  // numbers of the members that have had it, the latest last
+    size_t losses_ = 0;            // members that went away while they had it
+    absl::Duration resend_delay_ = kResendDelayMin;
+    net::Timer timer_;  // while it runs, only a member that has not had the request gets it
   };
 
-  // `handler` must live until its OnEnd or the end of the request; it is not called from within
-  // Start, and may destroy the request.
-  std::unique_ptr<Request> Start(RequestStart start, AnswerHandler* handler);
+  // `repeatable`: it does no harm if several members carry the request out. `handler` must live
+  // until its OnEnd or the end of the request; it is not called from within Start or Send, and may
+  // destroy the request. A request that finds the queue full ends with base::RetryElsewhere.
+  // The caller destroys the request at its deadline.
+  std::unique_ptr<Request> Start(RequestStart start, bool repeatable, AnswerHandler* handler);
 
   // A unary request keeps itself alive. This tells it that nobody waits for the answer any more.
   using Cancel = absl::AnyInvocable<void()>;
   using Answer = absl::AnyInvocable<void(absl::Status status, std::string reply)>;
-  // Asks once, and another endpoint where that can do no harm: when the first has not looked at the
-  // request, or when it is `repeatable` and its connection was lost. `answer` is not called from
-  // within Ask.
+  // Like Start, but it ends by itself at its deadline. `answer` is not called from within Ask.
   Cancel Ask(RequestStart start, std::string message, bool repeatable, Answer answer);
 
   // The cluster's endpoints have changed. Requests at former ones go on to their end. Requires: not
@@ -94,24 +131,30 @@ class Upstream {
   size_t endpoints() const { return members_.size(); }
   // Of what is connected now; empty when nothing is.
   std::vector<const net::DialTarget*> connected() const;
+  // OK while a connection is open or being made. Otherwise, why the last one has failed.
+  absl::Status reachability() const;
+  // The number of requests that wait for a member.
+  size_t waiting() const { return waiting_.size(); }
 
  private:
-  class Member;
   class Unary;
 
-  GrpcLink* NextLink();
+  // The next connected member in turn whose number is not in `tried`; null if there is none.
+  const Member* NextUntried(const std::vector<uint64_t>& tried);
+  // The connected member that comes first in `tried`; null if there is none.
+  const Member* FirstConnected(const std::vector<uint64_t>& tried) const;
   void OnReady();
-  // An endpoint could not be reached, or was lost.
-  void OnUnreachable(const absl::Status& why);
 
   net::Dialer* const dialer_;
   const Options options_;
+  uint64_t last_member_number_ = 0;
   std::vector<std::unique_ptr<Member>> members_;
   std::vector<std::unique_ptr<Member>> former_;  // with requests
   size_t turn_ = 0;
   std::list<Request*> waiting_;
+  size_t waiting_bytes_ = 0;
+  bool reported_full_ = false;  // since a connection was last made
   absl::Status last_error_ = absl::UnavailableError("no endpoint is connected");
-  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::proxy

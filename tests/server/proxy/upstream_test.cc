@@ -13,9 +13,12 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/clock.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/net/front_door.h"
 #include "tests/server/net/echo_service.h"
 #include "tests/support/reserved_port.h"
@@ -74,8 +77,27 @@ class UpstreamTest : public ::testing::Test {
     return address;
   }
 
-  void Connect(const std::vector<std::string>& addresses) {
+  // An address at which no member listens yet.
+  std::string Vacant() { return ports_.emplace_back().address(); }
+  void StartAt(const std::string& address) {
+    members_.push_back(std::make_unique<Member>(&loop_, address));
+  }
+
+  // How many members get a request that each of them answers with `error`.
+  int TriesUntilItFails(const absl::Status& error, bool repeatable) {
+    const std::string text =
+        absl::StrCat(static_cast<int>(error.code()), " ", std::string(error.message()));
+    EXPECT_EQ(Answered(Ask("Fail", text, repeatable)).status,
+              absl::Status(error.code(), error.message()));
+    int tries = 0;
+    for (const auto& member : members_) tries += std::exchange(member->service.calls, 0);
+    return tries;
+  }
+
+  void Connect(const std::vector<std::string>& addresses,
+               size_t waiting_bytes_max = kWaitingBytesMax) {
     Upstream::Options options;
+    options.waiting_bytes_max = waiting_bytes_max;
     for (const std::string& address : addresses) {
       options.endpoints.push_back(*net::ParseDialUrl("http://" + address));
     }
@@ -149,16 +171,99 @@ TEST_F(UpstreamTest, RequestsTakeTurnsAmongMembers) {
   EXPECT_EQ(members_[1]->service.calls, 5);
 }
 
-TEST_F(UpstreamTest, WithoutAMemberTheReasonIsTold) {
-  const std::string address = Start();
-  members_.clear();
+TEST_F(UpstreamTest, CallsAndStreamsWaitForAMember) {
+  const std::string address = Vacant();
   Connect({address});
-  const Answer refused = Answered(Ask("Unary", "x"));
-  EXPECT_TRUE(absl::IsUnavailable(*refused.status));
-  EXPECT_TRUE(absl::StrContains(refused.status->message(), "connection refused"));
-  members_.push_back(std::make_unique<Member>(&loop_, address));
-  Until([&] { return !upstream_->connected().empty(); });
-  EXPECT_EQ(Answered(Ask("Unary", "back")).reply, "back");
+  const auto write = Ask("Unary", "w");
+  Heard heard;
+  const auto stream = upstream_->Start({"/test.Echo/Stream", {}}, /*repeatable=*/false, &heard);
+  stream->Send("one");
+  Until([&] { return !upstream_->reachability().ok(); });
+  EXPECT_TRUE(absl::StrContains(upstream_->reachability().message(), "connection refused"));
+  stream->Send("two");
+  stream->CloseSend();
+  EXPECT_EQ(upstream_->waiting(), 2U);
+  StartAt(address);
+  EXPECT_EQ(Answered(write).reply, "w");
+  Until([&] { return heard.end.has_value(); });
+  EXPECT_TRUE(heard.end.value().status.ok());
+  EXPECT_EQ(heard.bytes, 6U);
+  EXPECT_EQ(upstream_->waiting(), 0U);
+}
+
+TEST_F(UpstreamTest, ARequestThatWasGivenUpIsNeverSent) {
+  const std::string address = Vacant();
+  Connect({address});
+  const auto late = Ask("Unary", "x", false, clock_->Monotonic() + absl::Milliseconds(10));
+  upstream_->Ask({"/test.Echo/Unary", {}}, "x", false, [](const absl::Status&, auto) { FAIL(); })();
+  EXPECT_TRUE(absl::IsDeadlineExceeded(Answered(late).status.value()));
+  StartAt(address);
+  EXPECT_EQ(Answered(Ask("Unary", "later")).reply, "later");
+  EXPECT_EQ(members_[0]->service.calls, 1);
+}
+
+TEST_F(UpstreamTest, WhatWaitsIsBounded) {
+  const std::string address = Vacant();
+  const std::string third(100'000, 'x');
+  Connect({address}, 3 * third.size());
+  // The second round shows that the first has given back all that it counted.
+  for (int round = 0; round < 2; ++round) {
+    const auto first = Ask("Unary", third);
+    const auto second = Ask("Unary", third);
+    EXPECT_EQ(Answered(Ask("Unary", third)).status, base::RetryElsewhere());
+    Heard heard;
+    const auto stream = upstream_->Start({"/test.Echo/Stream", {}}, /*repeatable=*/false, &heard);
+    for (int i = 0; i < 10'000; ++i) stream->Send("");
+    EXPECT_FALSE(heard.end.has_value());
+    Until([&] { return heard.end.has_value(); });
+    EXPECT_EQ(heard.end.value().status, base::RetryElsewhere());
+    StartAt(address);
+    EXPECT_EQ(Answered(first).reply, third);
+    EXPECT_EQ(Answered(second).reply, third);
+    EXPECT_EQ(members_[0]->service.calls, 2);
+    EXPECT_EQ(members_[0]->service.messages, 0);
+    members_.clear();
+    Until([&] { return !upstream_->reachability().ok(); });
+  }
+}
+
+TEST_F(UpstreamTest, ARefusedWriteGoesRoundTheMembersWithPauses) {
+  Connect({Start(), Start()});
+  Until([&] { return upstream_->connected().size() == 2; });
+  const absl::Duration began = loop_.now();
+  Upstream::Cancel cancel =
+      upstream_->Ask({"/test.Echo/Fail", {}}, absl::StrCat("14 ", base::kRetryElsewhereText), false,
+                     [](const absl::Status& status, auto) { FAIL() << status; });
+  Until([&] { return members_[0]->service.calls >= 3 && members_[1]->service.calls >= 3; });
+  EXPECT_GE(loop_.now() - began, 4 * kResendDelayMin);
+  cancel();
+}
+
+TEST_F(UpstreamTest, AnErrorOfOneMemberIsPassedOnUnlessAnotherMayServeWithoutHarm) {
+  using base::ErrorId;
+  Connect({Start(), Start(), Start(), Vacant()});
+  Until([&] { return upstream_->connected().size() == 3; });
+  for (const ErrorId id : {ErrorId::kNoLeader, ErrorId::kTimeout}) {
+    EXPECT_EQ(TriesUntilItFails(base::ApiError(id), /*repeatable=*/false), 1);
+    EXPECT_EQ(TriesUntilItFails(base::ApiError(id), /*repeatable=*/true), 3);
+  }
+  EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kStopped), /*repeatable=*/false), 1);
+  EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kStopped), /*repeatable=*/true), 4);
+  EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kNotSupportedForLearner), false), 3);
+  EXPECT_EQ(TriesUntilItFails(absl::NotFoundError("of the cluster"), /*repeatable=*/true), 1);
+}
+
+TEST_F(UpstreamTest, AStreamWhoseAnswerHasBegunIsNotSentAgain) {
+  Connect({Start(), Start()});
+  Until([&] { return upstream_->connected().size() == 2; });
+  Heard heard;
+  const auto stream = upstream_->Start({"/test.Echo/Stream", {}}, /*repeatable=*/true, &heard);
+  stream->Send("x");
+  Until([&] { return heard.bytes > 0; });
+  members_[members_[0]->service.messages == 1 ? 0 : 1]->door = nullptr;
+  Until([&] { return heard.end.has_value(); });
+  EXPECT_TRUE(heard.end.value().lost);
+  EXPECT_EQ(heard.bytes, 1U);
 }
 
 TEST_F(UpstreamTest, AMemberThatSaysGoodbyeLosesNoRequest) {
@@ -179,7 +284,7 @@ TEST_F(UpstreamTest, AConnectionWithoutStreamIdsIsFollowedByAnother) {
   first_stream_id = INT32_MAX - 8;  // five requests
   Connect({Start()});
   Heard heard;
-  const auto stream = upstream_->Start({"/test.Echo/Stream", {}}, &heard);
+  const auto stream = upstream_->Start({"/test.Echo/Stream", {}}, /*repeatable=*/false, &heard);
   std::vector<std::shared_ptr<Answer>> answers;
   for (int i = 0; i < 22; ++i) answers.push_back(Ask("Unary", "at once"));
   for (const auto& answer : answers) EXPECT_EQ(Answered(answer).reply, "at once");
@@ -235,7 +340,7 @@ TEST_F(UpstreamTest, TheGoClientGetsNoErrorThatItRepeatsAtItsDeadline) {
 TEST_F(UpstreamTest, AHeldAnswerWaitsAtTheMember) {
   Connect({Start()});
   Heard heard;
-  const auto request = upstream_->Start({"/test.Echo/Flood", {}}, &heard);
+  const auto request = upstream_->Start({"/test.Echo/Flood", {}}, /*repeatable=*/false, &heard);
   request->Hold(true);
   request->Send("20000");
   request->CloseSend();

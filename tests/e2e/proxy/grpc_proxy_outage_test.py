@@ -1,0 +1,246 @@
+"""Requests through `etcdd grpc-proxy start` that a member refuses, or for which no member is there:
+they go to the next member or wait, and no write is sent twice."""
+
+import concurrent.futures
+import socket
+import threading
+import unittest
+
+import grpc
+
+import api
+import member
+from http_pages import fetch, metric
+from proxies import ProxyTest
+
+UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
+SENT_AWAY = UNAVAILABLE, "there is no connection available"
+LEARNER = grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: rpc not supported for learner"
+NO_LEADER = UNAVAILABLE, "etcdserver: no leader"
+REQUIRE_LEADER = (("hasleader", "true"),)
+TOKEN = (("token", "of a mock"),)
+WATCH = api.WatchRequest(create_request={"key": b"k"})
+SECONDS = 2 * member.PATIENCE_SECONDS
+
+
+class MockMember(grpc.GenericRpcHandler):
+    """Ends each request with `error`. Without one, it answers each message with an empty reply."""
+
+    def __init__(self, error=None):
+        self.error = error
+        self.paths = []
+        self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(16), [self])
+        self.endpoint = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
+        self.server.start()
+
+    def service(self, handler_call_details):
+        path = handler_call_details.method
+
+        def answer(requests, context):
+            self.paths.append(path)
+            if self.error:
+                context.abort(*self.error)
+            for request in requests:
+                if not path.endswith("/Watch"):
+                    yield b""
+                elif (watch := api.WatchRequest.FromString(request)).HasField("create_request"):
+                    yield api.serialized(api.message("WatchResponse")(
+                        created=True, watch_id=watch.create_request.watch_id))
+
+        return grpc.stream_stream_rpc_method_handler(answer)
+
+
+class ProxyOutageTest(ProxyTest):
+    def in_front_of(self, *members):
+        """A client of a proxy that has connected to all of them."""
+        self.front = self.proxy(",".join(m.endpoint for m in members), "grpc-proxy")
+        self.await_connections(len(members))
+        return self.enterContext(api.Client(self.front.address, timeout_seconds=SECONDS))
+
+    def await_connections(self, count):
+        self.until("the proxy connects", lambda: count <= self.front.log_text().count(
+            '"connected to an endpoint"'))
+
+    def mock(self, error=None):
+        made = MockMember(error)
+        self.addCleanup(made.server.stop, 0)
+        return made
+
+    def page(self, path):
+        return fetch(int(self.front.address.split(":")[1]), path)
+
+    def waiting(self):
+        return int(metric(self.page("/proxy/metrics")[2], "etcdd_grpc_proxy_waiting_requests"))
+
+    def await_waiting(self, count):
+        self.until(f"{count} requests wait", lambda: self.waiting() == count)
+
+    def kill(self, m):
+        m.kill()
+        self.until("the proxy notices", lambda: "cannot reach" in self.front.log_text())
+
+    def stream(self, method, request, metadata=None):
+        stream = api.Stream(method, timeout=SECONDS, metadata=metadata)
+        self.addCleanup(stream.cancel)
+        stream.send(request)
+        return stream
+
+    def begin_each_kind(self, client, lease=0):
+        """Returns a function for each request, which waits for its first reply."""
+        put = client.Put.future(api.PutRequest(key=b"put"), timeout=SECONDS)
+        streams = [
+            client.RangeStream(api.RangeRequest(key=b"k"), timeout=SECONDS),
+            client.Snapshot(b"", timeout=SECONDS),
+            client.Observe(api.LeaderRequest(name=b"election"), timeout=SECONDS),
+            self.stream(client.LeaseKeepAlive, api.LeaseKeepAliveRequest(ID=lease)),
+            self.stream(client.Watch, WATCH),
+            self.stream(client.Watch, WATCH, REQUIRE_LEADER),
+            self.stream(client.Watch, WATCH, TOKEN)]
+        for stream in streams:
+            self.addCleanup(stream.cancel)
+        return [put.result, *(stream.__next__ for stream in streams)]
+
+    # --- a member refuses
+
+    def test_each_kind_of_request_goes_to_the_member_that_serves(self):
+        for error in SENT_AWAY, LEARNER:
+            with self.subTest(error[1]):
+                refusing, serving = [self.mock(error), self.mock(error)], self.mock()
+                client = self.in_front_of(*refusing, serving)
+                for reply in self.begin_each_kind(client):
+                    reply()
+                self.assertTrue(all(m.paths for m in refusing))
+                self.assertEqual(serving.paths.count("/etcdserverpb.KV/Put"), 1)
+
+    def test_each_kind_of_request_waits_while_all_members_refuse(self):
+        members = self.mock(SENT_AWAY), self.mock(SENT_AWAY)
+        replies = self.begin_each_kind(self.in_front_of(*members))
+        self.until("several rounds", lambda: all(len(m.paths) > 3 * len(replies) for m in members))
+        members[1].error = None
+        for reply in replies:
+            reply()
+
+    def test_a_write_with_an_unknown_result_is_sent_once(self):
+        error = UNAVAILABLE, "etcdserver: request timed out"
+        members = self.mock(error), self.mock(error)
+        client = self.in_front_of(*members)
+        self.assert_code(*error, client.put, b"k", b"v")
+        self.assertEqual(sum(len(m.paths) for m in members), 1)
+
+    def test_no_leader_is_passed_on_only_if_all_members_say_it(self):
+        members = self.mock(NO_LEADER), self.mock()
+        client = self.in_front_of(*members)
+        for _ in members:
+            next(client.RangeStream(api.RangeRequest(key=b"k"), timeout=SECONDS))
+        members[1].error = NO_LEADER
+        self.assert_code(*NO_LEADER, next, self.stream(client.Watch, WATCH, REQUIRE_LEADER))
+        self.assertEqual([m.paths.count("/etcdserverpb.Watch/Watch") for m in members], [1, 1])
+
+    # --- a member loses its leader
+
+    def leader_lost_at_first_member(self, second_answers):
+        """Returns a watch that requires a leader, after its member has ended it for that reason."""
+        lost = threading.Event()
+        self.addCleanup(lost.set)
+
+        def watch(requests, context):
+            is_first = not lost.is_set()
+            for request in requests:
+                if not request.HasField("create_request") or not (is_first or second_answers):
+                    continue
+                created = request.create_request
+                yield api.message("WatchResponse")(
+                    header={"revision": 7}, created=True, watch_id=created.watch_id)
+                if is_first:
+                    lost.wait()
+                    context.abort(*NO_LEADER)
+                yield api.message("WatchResponse")(
+                    header={"revision": 8}, watch_id=created.watch_id,
+                    events=[{"kv": {"key": b"k", "mod_revision": 8}}])
+
+        handler = grpc.stream_stream_rpc_method_handler(watch, api.WatchRequest.FromString,
+                                                        api.serialized)
+        mock = self.mock()
+        mock.service = lambda _details: handler
+        stream = self.stream(self.in_front_of(mock).Watch, WATCH, REQUIRE_LEADER)
+        self.assertTrue(next(stream).created)
+        lost.set()
+        return stream
+
+    def test_a_watch_that_requires_a_leader_goes_on_where_there_is_one(self):
+        stream = self.leader_lost_at_first_member(second_answers=True)
+        self.assertEqual(next(stream).events[0].kv.mod_revision, 8)
+
+    def test_a_watch_that_requires_a_leader_ends_if_the_next_member_hangs(self):
+        self.assert_code(*NO_LEADER, next, self.leader_lost_at_first_member(second_answers=False))
+
+    def test_a_watch_that_requires_a_leader_ends_with_the_quorum(self):
+        first, *others = self.started(3).members
+        stream = self.stream(self.in_front_of(first, *others).Watch, WATCH, REQUIRE_LEADER)
+        self.assertTrue(next(stream).created)
+        for m in others:
+            m.kill()
+        self.assert_code(*NO_LEADER, next, stream)
+
+    # --- no member is there
+
+    def test_each_kind_of_request_waits_for_a_restart(self):
+        m = self.member().start()
+        client = self.in_front_of(m)
+        lease = client.grant(600).ID
+        client.Campaign(api.CampaignRequest(name=b"election", lease=lease), timeout=SECONDS)
+        earlier = self.stream(client.Watch, api.WatchRequest(create_request={"key": b"put"}),
+                              REQUIRE_LEADER)
+        self.assertTrue(next(earlier).created)
+        self.kill(m)
+        replies = self.begin_each_kind(client, lease)
+        self.await_waiting(len(replies))  # `earlier` shares its stream with a new watch
+        status, _, text = self.page("/health")
+        self.assertEqual(status, 503, text)
+        m.start()
+        for reply in replies:
+            reply()
+        self.assertEqual(next(earlier).events[0].kv.version, 1)
+        self.assertEqual(client.get(b"put").kvs[0].version, 1)
+
+    def test_a_write_whose_client_has_left_is_not_carried_out(self):
+        m = self.member().start()
+        client = self.in_front_of(m)
+        self.kill(m)
+        self.assert_code(grpc.StatusCode.DEADLINE_EXCEEDED, "", client.put, b"late", b"",
+                         timeout=0.2)
+        self.await_waiting(0)
+        cancelled = client.Put.future(api.PutRequest(key=b"cancelled"), timeout=SECONDS)
+        self.await_waiting(1)
+        cancelled.cancel()
+        self.await_waiting(0)
+        m.start()
+        self.assertEqual(client.put(b"k", b"").header.revision, 2)
+
+    def test_calls_beyond_the_bound_are_refused_and_the_others_succeed(self):
+        m = self.member().start()
+        self.in_front_of(m)
+        self.kill(m)
+        # Flow control would hold back longer requests, and more than 16 MiB of one connection.
+        clients = [self.enterContext(api.Client(self.front.address)) for _ in range(7)]
+        request = api.RangeRequest(key=bytes(100_000))
+        calls = [client.Range.future(request, timeout=SECONDS) for client in clients * 100]
+        self.until("each waits or has failed",
+                   lambda: sum(call.done() for call in calls) + self.waiting() == len(calls))
+        waiting = self.waiting()
+        self.assertAlmostEqual(waiting, (64 << 20) / (100_000 + 4096), delta=5)
+        self.until("a warning", lambda: "too many requests wait" in self.front.log_text())
+        m.start()
+        self.assertEqual([call.code() for call in calls if call.exception()],
+                         [UNAVAILABLE] * (len(calls) - waiting))
+
+    def test_an_endpoint_that_closes_each_connection_is_reported(self):
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(SECONDS)
+        self.front = self.proxy(f"127.0.0.1:{listener.getsockname()[1]}", "grpc-proxy")
+        listener.accept()[0].close()
+        self.until("a warning", lambda: "cannot reach an endpoint" in self.front.log_text())
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -45,6 +45,8 @@ PREFIX ?= /usr/local
 # How long `make fuzz` runs each target, and which ones; none: all.
 FUZZ_SECONDS ?= 300
 FUZZ_TARGETS ?=
+# The options of `make test-robustness`; see tests/e2e/robustness/README.md.
+ROBUSTNESS ?= --seeds 1-200
 # Runs ctest, and ends with what passed, failed and was skipped.
 REPORT = python3 -B tests/report/report.py
 OF_PROCESSES = e2e|conformance|bench-smoke
@@ -71,6 +73,7 @@ endef
 .PHONY: compile-commands compile-alone sanitize-build deps-go test-outside-ci test-in-arm64
 .PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64 test-guests
 .PHONY: new-release release-files release-files-in-container github-draft lint-workflows figures
+.PHONY: test-robustness
 
 help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
@@ -90,6 +93,7 @@ help:
 	@echo 'make lint      the usual linters on newer files'
 	@echo 'make compile-commands  compile_commands.json with every source, for clangd'
 	@echo 'make test-guests  the packages and tarballs in virtual machines (tests/guests/README.md)'
+	@echo 'make test-robustness  etcd'"'"'s own checker judges histories with faults; needs root'
 	@echo 'make test-outside-ci  hours: slow tests, ecosystem, mutation, arm64, tarballs, guests'
 	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
 	@echo 'make figures   hours: measure and rewrite the tables and charts of docs/performance.md'
@@ -323,7 +327,7 @@ compile-alone: deps-test compile-commands
 # The tests that .ci/run leaves out. A part that fails does not stop the others.
 test-outside-ci: build
 	$(MAKE) --no-print-directory --keep-going -j1 test-slow test-ecosystem mutation test-in-arm64 \
-	  test-dist test-guests compile-alone
+	  test-robustness test-dist test-guests compile-alone
 
 # The long forms of tests, and tests that depend on the machine's speed.
 test-slow: build deps-go
@@ -332,6 +336,12 @@ test-slow: build deps-go
 # More programs that people run on etcd; installs them.
 test-ecosystem: build deps-go
 	@$(REPORT) release '-L ecosystem'
+
+# etcd's checker must find the planted faults, and none in the server. A second run resumes.
+test-robustness: deps-test deps-go
+	@$(call compile,release,etcdd etcdd_with_failpoints faulty_disk)
+	tests/e2e/run.py planted_faults_test
+	tests/e2e/run.py robustness_test --resume $(ROBUSTNESS)
 
 # Virtual machines, one test at a time. The arm64 test reads its tarball from build/dist.
 test-guests: build package dist deps-go

@@ -241,6 +241,10 @@ etcdd_e2e_test(NAME grpc_proxy_outage_test TIMEOUT 300)
 etcdd_e2e_test(NAME grpc_proxy_watch_test TIMEOUT 300)
 etcdd_e2e_test(NAME tcp_gateway_test TIMEOUT 180)
 
+# robustness/; `make test-robustness` runs the rest. This seed has Kubernetes' traffic, pauses the
+# leader and kills all members.
+etcdd_e2e_test(NAME robustness_test WITH --seeds 135 TIMEOUT 900 LABELS long)
+
 # manual/
 etcdd_e2e_test(NAME local_cluster_test TIMEOUT 180 LABELS long)
 etcdd_e2e_test(NAME manual_test TIMEOUT 60)

@@ -39,6 +39,7 @@ done
 ../bench/etcd37.sh counter
 ./build_versitygw.sh
 otlp_collector/build.sh
+robustness/checker/build.sh
 ../chart/render/build.sh
 (cd ../ecosystem && python3 -B -c 'import ground; print(ground.go_test_program("kubernetes"))')
 # Without Docker its tests say that they are skipped.

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/anishathalye/porcupine"
+	"go.etcd.io/etcd/tests/v3/robustness/model"
+	"go.etcd.io/etcd/tests/v3/robustness/report"
+)
+
+// dropIneffective removes failed requests that have changed nothing. The search tries each failed
+// request at each later position, so a few of them can keep it from ending. etcd's checker removes
+// many of them itself, but not those about leases, or those with a delete that is not unique.
+//
+// A failed request may or may not have happened. Without it the model explains fewer histories, so
+// the removal cannot hide a violation.
+func dropIneffective(reports []report.ClientReport, persisted []model.EtcdRequest) {
+	// How often the WAL has each request beyond the times that it was answered.
+	unanswered := map[string]int{}
+	for _, request := range persisted {
+		unanswered[describe(request)]++
+	}
+	for _, client := range reports {
+		for _, operation := range client.KeyValue {
+			if !hasFailed(operation) {
+				unanswered[describe(operation.Input.(model.EtcdRequest))]--
+			}
+		}
+	}
+	isIneffective := func(operation porcupine.Operation) bool {
+		request := operation.Input.(model.EtcdRequest)
+		text := describe(request)
+		// The model ignores a lease whose ID no client has learned.
+		return hasFailed(operation) &&
+			(request.Type == model.LeaseGrant || text != "" && unanswered[text] == 0)
+	}
+	for i := range reports {
+		reports[i].KeyValue = slices.DeleteFunc(reports[i].KeyValue, isIneffective)
+	}
+}
+
+func hasFailed(operation porcupine.Operation) bool {
+	return operation.Output.(model.MaybeEtcdResponse).Error != ""
+}
+
+// describe gives a transaction or a revocation the same text in a client's record and in the WAL.
+// It returns "" for other requests.
+func describe(request model.EtcdRequest) string {
+	switch request.Type {
+	case model.LeaseRevoke:
+		return fmt.Sprint(*request.LeaseRevoke)
+	case model.Txn:
+		return fmt.Sprint(*request.Txn)
+	}
+	return ""
+}

@@ -203,9 +203,9 @@ void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,
                     Upstream::Answer answer) {
   const std::string method(call->method());
   RequestStart start{method, MetadataOf(*call), call->deadline()};
-  // These decide what a member answers when it cannot serve.
-  for (const std::string_view name : {base::kClientVersionKey, {base::kWantsReasonKey}}) {
-    if (const auto value = call->metadata(name)) start.metadata.emplace_back(name, *value);
+  AskForEarlyRefusal(call->metadata(base::kClientVersionKey), &start.metadata);
+  if (const auto value = call->metadata(base::kWantsReasonKey)) {
+    start.metadata.emplace_back(base::kWantsReasonKey, *value);
   }
   // Clients of a Unix socket have no address. Behind a chain of proxies, each adds its part.
   const size_t connection =

@@ -1,12 +1,12 @@
 #include "server/proxy/lease_service.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <utility>
 
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
-#include "server/base/retry_elsewhere.h"
 
 namespace etcdd::proxy {
 
@@ -23,9 +23,7 @@ class KeepAliveSession final : public std::enable_shared_from_this<KeepAliveSess
       RequestStart start;
       start.method = "/etcdserverpb.Lease/LeaseKeepAlive";
       start.metadata = metadata_;
-      // With this field, a member without a leader gives the stream up at once, as for etcd's Go
-      // client, and the leases stay alive at another. Its metrics have this value for no field.
-      start.metadata.emplace_back(base::kClientVersionKey, "unknown");
+      AskForEarlyRefusal(std::nullopt, &start.metadata);
       joined.renewals = std::make_unique<JoinedRenewals>(service_->upstream_, std::move(start));
     }
     ++joined.clients;

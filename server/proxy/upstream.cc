@@ -13,6 +13,7 @@
 #include "server/base/log.h"
 #include "server/base/retry_elsewhere.h"
 #include "server/base/write_answer.h"
+#include "server/proxy/caller.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -31,8 +32,9 @@ void NoticeDeadHost(int fd) {
 }
 
 bool IsOfGoClient(const RequestStart& start) {
-  return std::ranges::any_of(
-      start.metadata, [](const auto& field) { return field.first == base::kClientVersionKey; });
+  return std::ranges::any_of(start.metadata, [](const auto& field) {
+    return field.first == base::kClientVersionKey && field.second != kUnknownClientVersion;
+  });
 }
 
 }  // namespace

@@ -182,6 +182,19 @@ class ProxyOutageTest(ProxyTest):
             m.kill()
         self.assert_code(*NO_LEADER, next, stream)
 
+    def test_writes_and_keepalives_of_any_client_leave_a_member_without_a_leader(self):
+        alone, *others = self.started(3).members
+        serving = self.mock()
+        client = self.in_front_of(alone, serving)
+        for m in others:
+            m.kill()
+        self.until("the leader is lost", lambda: not self.clients[alone].status().leader)
+        for _ in range(2):
+            client.put(b"k", b"v")
+        self.assertEqual(serving.paths, ["/etcdserverpb.KV/Put"] * 2)
+        for number in range(2):  # a stream of its own for each token
+            next(self.stream(client.LeaseKeepAlive, b"", (("token", str(number)),)))
+
     # --- no member is there
 
     def test_each_kind_of_request_waits_for_a_restart(self):

@@ -298,8 +298,8 @@ constexpr FlagRow kFlags[] = {
      "disarm a member's NOSPACE alarm once it has free space again; false: wait for `etcdctl alarm "
      "disarm`, as etcd does"},
     {"auto-compaction-min-retention", T::kDuration, "0s", "", G::kOwn, S::kWorks,
-     "compact early when history fills a member's quota, but retain at least this much history, "
-     "such as 5m; 0: never compact early"},
+     "compact early when history fills a member's quota or its memory for keys, but retain at "
+     "least this much history, such as 5m; 0: never compact early"},
     {"enable-console", T::kBool, "false", "", G::kOwn, S::kWorks,
      "serve the web console at /console/ on the client URLs"},
     {"console-allow-changes", T::kBool, "false", "", G::kOwn, S::kWorks,

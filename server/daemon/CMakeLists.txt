@@ -7,7 +7,12 @@ etcdd_library(
   PRIVATE_DEPENDS etcdd_replay)
 
 # The simulator uses it too.
-etcdd_library(NAME etcdd_daemon_upkeep SOURCES upkeep.cc HEADERS upkeep.h DEPENDS etcdd_member)
+etcdd_library(
+  NAME etcdd_daemon_upkeep
+  SOURCES history_file.cc upkeep.cc
+  HEADERS history_file.h upkeep.h
+  DEPENDS etcdd_member
+  PRIVATE_DEPENDS etcdd_datadir)
 
 etcdd_library(
   NAME etcdd_daemon

@@ -296,7 +296,8 @@ class Daemon {
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(server_, &metrics_);
     Maintenance* const maintenance = &server_->maintenance();
-    auto_compactor_ = NewAutoCompactor(config_, server_, maintenance, &server_->overview().facts());
+    auto_compactor_ = NewAutoCompactor(config_, server_, maintenance, &server_->overview().facts(),
+                                       fs_.get(), background_.get());
     corruption_checker_ = NewCorruptionChecker(config_, server_, maintenance, host_.peer_client());
   }
 

@@ -8,8 +8,11 @@
 #include "server/apply/quota.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
+#include "server/daemon/history_file.h"
+#include "server/member/admission/key_memory.h"
 #include "server/member/cluster/standbys.h"
 #include "server/member/local_member.h"
+#include "server/member/memory_accounting.h"
 #include "server/member/requests/maintenance.h"
 
 namespace etcdd::server {
@@ -28,23 +31,35 @@ void RaiseCorrupt(LocalMember* server, Maintenance* maintenance, uint64_t member
   maintenance->Alarm(request, [](absl::Status, std::string) {});
 }
 
-HistoryUsage MeasureHistory(const mvcc::Store& store) {
+HistoryUsage MeasureHistory(const LocalMember& server) {
+  const mvcc::Store& store = server.store();
   const mvcc::Usage usage = store.UsageOf({});
   const uint64_t all = apply::UncompressedBytes({usage.all_bytes(), store.records()});
   const uint64_t live = apply::UncompressedBytes({usage.bytes, usage.keys});
+  const uint64_t index_bytes = store.stats().key_bytes;
   return {.revision = store.revision(),
           .compact_revision = store.compact_revision(),
           .all_bytes = all,
-          .history_bytes = all - std::min(all, live),
+          .all_records = store.records(),
+          .history = {Less(all, live), Less(store.records(), usage.keys)},
+          .index_bytes = index_bytes,
+          .lease_bytes = Less(server.memory().index_guard().bytes(), index_bytes),
           .is_compacting = store.finished_compact_revision() < store.compact_revision()};
 }
 
-// A standby's quota stops no writes, and the size of a member that is behind is out of date.
-std::vector<MemberSize> SizesOf(const ClusterFacts& cluster) {
+// A standby's limits stop no writes, and the size of a member that is behind is out of date.
+std::vector<MemberSize> SizesOf(const ClusterFacts& cluster, const LocalMember& server) {
   std::vector<MemberSize> sizes;
   for (const MemberFacts& member : cluster.members) {
-    if ((member.is_standby && member.is_learner) || member.is_behind) continue;
-    sizes.push_back({member.id, member.size_bytes, member.quota_bytes});
+    if (member.is_standby && member.is_learner) continue;
+    MemberSize size{member.id, member.is_behind ? 0 : member.size_bytes, member.quota_bytes};
+    if (member.memory_limit_bytes > 0) {
+      size.key_bytes_max =
+          AcceptedKeyBytesMax(DivideMemory(member.memory_limit_bytes), server.auth().bytes());
+    } else if (member.is_reachable) {
+      size.key_bytes_max = 0;
+    }
+    sizes.push_back(size);
   }
   return sizes;
 }
@@ -53,7 +68,8 @@ std::vector<MemberSize> SizesOf(const ClusterFacts& cluster) {
 
 std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMember* server,
                                                 Maintenance* maintenance,
-                                                const ClusterFacts* cluster) {
+                                                const ClusterFacts* cluster, base::FileSystem* fs,
+                                                base::Strand* background) {
   AutoCompactor::Parts parts;
   parts.strand = &server->strand();
   parts.clock = &server->clock();
@@ -67,8 +83,16 @@ std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMembe
                            done(std::move(status));
                          });
   };
-  parts.usage = [server] { return MeasureHistory(server->store()); };
-  parts.member_sizes = [cluster] { return SizesOf(*cluster); };
+  parts.is_follower = [server] { return server->has_leader() && !server->is_learner(); };
+  parts.usage = [server] { return MeasureHistory(*server); };
+  parts.member_sizes = [cluster, server] { return SizesOf(*cluster, *server); };
+  // Two of the functions own it.
+  const auto file =
+      std::make_shared<HistoryFile>(HistoryFile::Parts{fs, parts.strand, background},
+                                    DataDir(config.data_dir), server->identity().cluster_id);
+  parts.save_samples = [file](std::string text) { file->Write(std::move(text)); };
+  parts.remove_samples = [file] { file->Remove(); };
+  parts.saved_samples = file->Read();
   const AutoCompactionOptions options{config.auto_compaction_mode, config.auto_compaction_period,
                                       config.auto_compaction_revisions,
                                       config.auto_compaction_retention_min,

@@ -7,6 +7,8 @@
 
 #include <memory>
 
+#include "server/base/file_system.h"
+#include "server/base/strand.h"
 #include "server/config/config.h"
 #include "server/health/facts.h"
 #include "server/membership/peer_client.h"
@@ -18,10 +20,11 @@ namespace etcdd::server {
 class LocalMember;
 class Maintenance;
 
-// What the pointers lead to outlives the result.
+// What the pointers lead to outlives the result. The first one blocks, to read history_file.h.
 std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMember* server,
                                                 Maintenance* maintenance,
-                                                const ClusterFacts* cluster);
+                                                const ClusterFacts* cluster, base::FileSystem* fs,
+                                                base::Strand* background);
 std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, LocalMember* server,
                                                         Maintenance* maintenance,
                                                         PeerClient* peers);

@@ -28,8 +28,9 @@ struct MemberFacts {
 
   uint64_t applied_index = 0;
   uint64_t size_bytes = 0;
-  uint64_t quota_bytes = 0;   // 0: none
-  bool cannot_serve = false;  // or only reads and deletes, because its disk is full
+  uint64_t quota_bytes = 0;         // 0: none
+  uint64_t memory_limit_bytes = 0;  // 0: none
+  bool cannot_serve = false;        // or only reads and deletes, because its disk is full
   bool is_behind = false;
   bool has_corruption_alarm = false;
   bool disk_is_stalled = false;

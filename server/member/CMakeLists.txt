@@ -72,6 +72,7 @@ etcdd_library(
     admission/disk_guard.h
     admission/disk_plan.h
     admission/index_guard.h
+    admission/key_memory.h
     admission/no_space_alarm.h
     admission/read_admission.h
     admission/write_costs.h

@@ -6,6 +6,7 @@ etcdd_library(
     corruption_checker.cc
     defragmenter.cc
     history_plan.cc
+    history_samples.cc
     index_runner.cc
   HEADERS
     auto_compactor.h
@@ -13,6 +14,7 @@ etcdd_library(
     corruption_checker.h
     defragmenter.h
     history_plan.h
+    history_samples.h
     index_runner.h
     paced_step.h
   DEPENDS

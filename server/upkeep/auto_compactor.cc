@@ -9,10 +9,12 @@
 namespace etcdd::server {
 namespace {
 
-// The quotas are checked so often in one minimum retention, within these bounds.
-constexpr int kQuotaChecksPerRetention = 60;
-constexpr absl::Duration kQuotaCheckIntervalMin = absl::Milliseconds(100);
-constexpr absl::Duration kQuotaCheckIntervalMax = absl::Minutes(1);
+// The limits are checked so often in one minimum retention, within these bounds.
+constexpr int kLimitChecksPerRetention = 60;
+constexpr absl::Duration kLimitCheckIntervalMin = absl::Milliseconds(100);
+constexpr absl::Duration kLimitCheckIntervalMax = absl::Minutes(1);
+// Each save costs a sync. After a restart, history counts as younger by up to one interval.
+constexpr absl::Duration kSamplesSaveIntervalMin = absl::Seconds(1);
 constexpr absl::Duration kEarlyCompactionShownFor = absl::Hours(1);
 
 std::string WholeSeconds(absl::Duration time) {
@@ -23,6 +25,19 @@ base::LogField RetentionField(const AutoCompactionOptions& options) {
   return options.mode == CompactionMode::kPeriodic
              ? base::LogField("compact-period", base::LogDuration(options.period))
              : base::LogField("revision-compaction-retention", options.revisions);
+}
+
+void LogEarlyCompaction(const EarlyCompaction& early, absl::Duration retention_min) {
+  const bool is_quota = early.limit.kind == HistoryLimit::Kind::kQuota;
+  ETCDD_LOG(kInfo,
+            is_quota ? "compacting early, because history fills the quota of a member"
+                     : "compacting early, because history fills a member's memory for keys",
+            {{"revision", early.revision},
+             {"member-id", base::LogId(early.limit.member_id)},
+             {is_quota ? "db-size-bytes" : "index-bytes", early.limit.used_bytes},
+             {is_quota ? "quota-size-bytes" : "accepted-bytes-max", early.limit.limit_bytes},
+             {"retained-history", WholeSeconds(early.kept)},
+             {"auto-compaction-min-retention", base::LogDuration(retention_min)}});
 }
 
 }  // namespace
@@ -38,7 +53,10 @@ absl::Duration AutoCompactor::SampleInterval() const {
 }
 
 void AutoCompactor::Start() {
-  if (options_.retention_min > absl::ZeroDuration()) CheckQuotas();
+  if (options_.retention_min > absl::ZeroDuration()) {
+    RestoreSamples();
+    CheckLimits();
+  }
   if (!options_.enabled()) return;
   const absl::Duration now = parts_.clock->Monotonic();
   if (options_.mode == CompactionMode::kPeriodic) {
@@ -51,7 +69,7 @@ void AutoCompactor::Start() {
 void AutoCompactor::Stop() {
   stopped_ = true;
   parts_.strand->Cancel(timer_);
-  parts_.strand->Cancel(quota_timer_);
+  parts_.strand->Cancel(limits_timer_);
 }
 
 void AutoCompactor::Wait() {
@@ -113,33 +131,40 @@ void AutoCompactor::OnCompacted(int64_t revision, absl::Duration began,
             {{"revision", revision}, RetentionField(options_), {"took", took}});
 }
 
-void AutoCompactor::CheckQuotas() {
-  const absl::Duration interval = std::clamp(options_.retention_min / kQuotaChecksPerRetention,
-                                             kQuotaCheckIntervalMin, kQuotaCheckIntervalMax);
-  quota_timer_ = parts_.strand->PostAfter(interval, lifetime_.Guard([this] {
-    if (!stopped_) CheckQuotas();
+void AutoCompactor::RestoreSamples() {
+  if (parts_.saved_samples.empty()) return;
+  if (history_.Restore(parts_.saved_samples, parts_.clock->Monotonic(), parts_.revision())) return;
+  // They must not come into force at a later start, when the store has reached their revisions.
+  parts_.remove_samples();
+  ETCDD_LOG(kInfo, "the recorded ages do not fit the history; all history counts as new");
+}
+
+void AutoCompactor::CheckLimits() {
+  const absl::Duration interval = std::clamp(options_.retention_min / kLimitChecksPerRetention,
+                                             kLimitCheckIntervalMin, kLimitCheckIntervalMax);
+  limits_timer_ = parts_.strand->PostAfter(interval, lifetime_.Guard([this] {
+    if (!stopped_) CheckLimits();
   }));
   const absl::Duration now = parts_.clock->Monotonic();
   const int64_t compacted = history_.usage().compact_revision;
   history_.Add(now, parts_.usage());
+  if (now - saved_at_ >= kSamplesSaveIntervalMin) {
+    saved_at_ = now;
+    parts_.save_samples(history_.Encode());
+  }
   const HistoryUsage& usage = history_.usage();
   if (running_ || usage.is_compacting || usage.compact_revision != compacted) compacting_at_ = now;
   // With sizes from before the end of the last compaction, it would discard too much.
-  if (now - compacting_at_ <= options_.sizes_age_max || !parts_.is_leader()) return;
-  if (const auto early = DecideEarlyCompaction(history_, parts_.member_sizes())) {
-    CompactEarly(*early);
-  }
+  if (now - compacting_at_ <= options_.sizes_age_max) return;
+  limits_ = UpdateLimits(limits_, parts_.member_sizes(), usage);
+  if (!parts_.is_leader() && !parts_.is_follower()) return;
+  const CompactorRole role = parts_.is_leader() ? CompactorRole::kLeader : CompactorRole::kFollower;
+  if (const auto early = DecideEarlyCompaction(history_, limits_, role)) CompactEarly(*early);
 }
 
 void AutoCompactor::CompactEarly(const EarlyCompaction& early) {
   running_ = true;
-  ETCDD_LOG(kInfo, "compacting early, because history fills the quota of a member",
-            {{"revision", early.revision},
-             {"member-id", base::LogId(early.member.member_id)},
-             {"db-size-bytes", early.member.size_bytes},
-             {"quota-size-bytes", early.member.quota_bytes},
-             {"retained-history", WholeSeconds(early.kept)},
-             {"auto-compaction-min-retention", base::LogDuration(options_.retention_min)}});
+  LogEarlyCompaction(early, options_.retention_min);
   parts_.compact(early.revision, lifetime_.Guard([this, early](const absl::Status& status) {
     running_ = false;
     if (status.ok()) {
@@ -154,10 +179,13 @@ void AutoCompactor::CompactEarly(const EarlyCompaction& early) {
 
 std::optional<std::string> AutoCompactor::Note() const {
   if (parts_.clock->Monotonic() - last_early_at_ > kEarlyCompactionShownFor) return std::nullopt;
-  return absl::StrCat("It has compacted early, because history filled the quota of ",
-                      base::ShortSize(last_early_.member.quota_bytes), ", and kept the last ",
-                      WholeSeconds(last_early_.kept),
-                      ". To keep more history, raise --quota-backend-bytes on all members.");
+  const HistoryLimit& limit = last_early_.limit;
+  const bool is_quota = limit.kind == HistoryLimit::Kind::kQuota;
+  return absl::StrCat("It has compacted early, because history filled ",
+                      is_quota ? "the quota of " : "the memory for keys of ",
+                      base::ShortSize(limit.limit_bytes), ", and kept the last ",
+                      WholeSeconds(last_early_.kept), ". To keep more history, raise ",
+                      is_quota ? "--quota-backend-bytes" : "the memory limit", " on all members.");
 }
 
 }  // namespace etcdd::server

@@ -1,8 +1,8 @@
 #pragma once
 
 // Automatic compaction (KV-076, KV-077): while this member leads, history older than a period, or
-// beyond a number of revisions, is given up without anybody asking. With a minimum retention it
-// also compacts when a member nears its quota (history_plan.h).
+// beyond a number of revisions, is given up without anybody asking. With a minimum retention, any
+// voter also compacts when history fills the quota or the memory of a member (history_plan.h).
 //
 //   AutoCompactor compactor(parts, {CompactionMode::kPeriodic, absl::Hours(1), 0});
 //   compactor.Start();
@@ -26,6 +26,7 @@
 #include "server/base/strand.h"
 #include "server/config/config.h"
 #include "server/upkeep/history_plan.h"
+#include "server/upkeep/history_samples.h"
 
 namespace etcdd::server {
 
@@ -58,15 +59,20 @@ class AutoCompactor {
     std::function<bool()> is_leader;
     // Compacts the cluster's store; `done` gets the status of the request.
     std::function<void(int64_t revision, absl::AnyInvocable<void(absl::Status)> done)> compact;
-    // Only early compactions need these two.
+    // Only early compactions need the rest.
+    std::function<bool()> is_follower;  // a voter that has a leader
     std::function<HistoryUsage()> usage;
     std::function<std::vector<MemberSize>()> member_sizes;
+    // Keep HistorySamples::Encode for the next process, and forget it. Neither blocks.
+    std::function<void(std::string)> save_samples;
+    std::function<void()> remove_samples;
+    std::string saved_samples;  // of the last process; empty: none
   };
   // Parts outlive the compactor.
   AutoCompactor(Parts parts, AutoCompactionOptions options)
       : parts_(std::move(parts)), options_(options) {}
 
-  // Does nothing when the options say off. Called once.
+  // Does nothing when the options say off. Called once, when the member has caught up.
   void Start();
   void Stop();
 
@@ -87,7 +93,8 @@ class AutoCompactor {
   int64_t DueRevision(absl::Duration now);
   void Compact(int64_t revision);
   void OnCompacted(int64_t revision, absl::Duration began, const absl::Status& status);
-  void CheckQuotas();
+  void RestoreSamples();
+  void CheckLimits();
   void CompactEarly(const EarlyCompaction& early);
 
   const Parts parts_;
@@ -97,8 +104,10 @@ class AutoCompactor {
   std::deque<Sample> samples_;          // periodic mode: the last period, oldest first
   absl::Duration next_;                 // periodic mode: not before
   int64_t last_revision_ = 0;           // compacted to last
-  base::TimerId quota_timer_ = 0;
+  base::TimerId limits_timer_ = 0;
   HistorySamples history_{options_.retention_min};
+  absl::Duration saved_at_ = -absl::InfiniteDuration();
+  std::vector<HistoryLimit> limits_;
   absl::Duration compacting_at_ = -absl::InfiniteDuration();  // when that was last seen
   EarlyCompaction last_early_;
   absl::Duration last_early_at_ = -absl::InfiniteDuration();

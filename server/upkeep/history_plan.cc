@@ -1,6 +1,7 @@
 #include "server/upkeep/history_plan.h"
 
 #include <algorithm>
+#include <span>
 
 #include "server/base/check.h"
 
@@ -8,71 +9,98 @@ namespace etcdd::server {
 namespace {
 
 using Sample = HistorySamples::Sample;
+using LimitKind = HistoryLimit::Kind;
 
-// Shares of the quota. Both are below the share at which the health report warns, and the rest
-// takes the writes that arrive until the compaction has finished.
-constexpr double kCompactsFrom = 0.75;
+// Shares of a limit. All are below the share at which the health report warns, and the rest takes
+// the writes that arrive until the compaction has finished.
+constexpr double kLeaderCompactsFrom = 0.75;
+constexpr double kFollowerCompactsFrom = 0.78;
 constexpr double kCompactsTo = 0.70;
-// If a compaction frees a smaller share, history is not the cause.
+// If a compaction frees a smaller share, history is not the cause, unless even less is free.
 constexpr double kFreedMin = 0.02;
-// Old samples are at least this part of the history apart, which limits their number.
-constexpr uint64_t kOldSampleParts = 256;
 
 double Real(uint64_t bytes) { return static_cast<double>(bytes); }
 
-// The quota as uncompressed bytes. A member that reports more than the store has is still removing
-// an earlier compaction.
-double UncompressedQuota(const MemberSize& member, const HistoryUsage& usage) {
-  return Real(member.quota_bytes) * std::max(1.0, Real(usage.all_bytes) / Real(member.size_bytes));
+uint64_t UsedBytes(LimitKind kind, const HistoryUsage& usage) {
+  return kind == LimitKind::kQuota ? usage.all_bytes : usage.index_bytes + usage.lease_bytes;
 }
 
-}  // namespace
-
-void HistorySamples::Add(absl::Duration now, const HistoryUsage& usage) {
-  grown_bytes_ += usage.history_bytes - std::min(usage.history_bytes, usage_.history_bytes);
-  usage_ = usage;
-  recent_.push_back({now, usage.revision, grown_bytes_});
-  for (; recent_.size() > 1 && recent_.front().at <= now - retention_min_; recent_.pop_front()) {
-    if (old_.size() > 1 && old_.back().grown_bytes - old_[old_.size() - 2].grown_bytes <=
-                               usage.history_bytes / kOldSampleParts) {
-      old_.pop_back();
-    }
-    old_.push_back(recent_.front());
-  }
-  while (!old_.empty() && old_.front().revision <= usage.compact_revision) old_.pop_front();
-}
-
-std::optional<EarlyCompaction> DecideEarlyCompaction(const HistorySamples& samples,
-                                                     const std::vector<MemberSize>& members) {
+// The index does not count its history apart, so each record stands for an equal part of it. If a
+// compaction frees less than that, the next one goes further.
+double FreedBytes(LimitKind kind, const HistorySamples& samples, const Sample& sample) {
+  const HistorySize freed = samples.FreedAt(sample);
+  if (kind == LimitKind::kQuota) return Real(freed.bytes);
   const HistoryUsage& usage = samples.usage();
-  const MemberSize* fullest = nullptr;
-  for (const MemberSize& member : members) {
-    if (member.quota_bytes == 0 || member.size_bytes == 0) continue;
-    if (!fullest || UncompressedQuota(member, usage) < UncompressedQuota(*fullest, usage)) {
-      fullest = &member;
-    }
-  }
-  if (fullest == nullptr || samples.old().empty()) return std::nullopt;
-  const double quota = UncompressedQuota(*fullest, usage);
-  if (Real(usage.all_bytes) < kCompactsFrom * quota) return std::nullopt;
+  return Real(usage.index_bytes) * Real(freed.records) / std::max(1.0, Real(usage.all_records));
+}
 
-  const auto freed_at = [&](const Sample& sample) {
-    return Real(usage.history_bytes) - Real(samples.grown_bytes() - sample.grown_bytes);
-  };
-  const double wanted =
-      std::min(Real(usage.all_bytes) - kCompactsTo * quota, freed_at(samples.old().back()));
-  if (wanted < kFreedMin * quota) return std::nullopt;
+std::optional<EarlyCompaction> DecideForLimit(const HistorySamples& samples,
+                                              const HistoryLimit& limit, double from_share) {
+  const std::span<const Sample> old = samples.old();
+  const double capacity = limit.capacity_bytes;
+  const double used = Real(UsedBytes(limit.kind, samples.usage()));
+  if (old.empty() || used < from_share * capacity) return std::nullopt;
 
-  const auto after = std::ranges::lower_bound(samples.old(), wanted, {}, freed_at);
-  ETCDD_CHECK(after != samples.old().end());
-  // Between two samples all revisions count as equally large. So do those before this process.
-  const bool is_first = after == samples.old().begin();
-  const int64_t from = is_first ? usage.compact_revision : (after - 1)->revision;
+  const auto freed_at = [&](const Sample& each) { return FreedBytes(limit.kind, samples, each); };
+  const double wanted = std::min(used - kCompactsTo * capacity, freed_at(old.back()));
+  if (wanted <= 0 || wanted < std::min(kFreedMin * capacity, capacity - used)) return std::nullopt;
+
+  const auto after = std::ranges::lower_bound(old, wanted, {}, freed_at);
+  ETCDD_CHECK(after != old.end());
+  // Between two samples all revisions count as equally large. So do those before the first one.
+  const bool is_first = after == old.begin();
+  const int64_t from = is_first ? samples.usage().compact_revision : (after - 1)->revision;
   const double freed_from = is_first ? 0 : freed_at(*(after - 1));
   const double spared_share = (freed_at(*after) - wanted) / (freed_at(*after) - freed_from);
   const auto spared =
       static_cast<int64_t>(spared_share * static_cast<double>(after->revision - from));
-  return EarlyCompaction{after->revision - spared, *fullest, samples.now() - after->at};
+  return EarlyCompaction{after->revision - spared, limit, samples.now() - after->at};
+}
+
+}  // namespace
+
+std::vector<HistoryLimit> UpdateLimits(const std::vector<HistoryLimit>& earlier,
+                                       const std::vector<MemberSize>& members,
+                                       const HistoryUsage& usage) {
+  std::vector<HistoryLimit> limits;
+  for (const MemberSize& member : members) {
+    for (const HistoryLimit& limit : earlier) {
+      const bool is_known = limit.kind == LimitKind::kQuota ? member.size_bytes > 0
+                                                            : member.key_bytes_max.has_value();
+      if (limit.member_id == member.member_id && !is_known) limits.push_back(limit);
+    }
+    if (member.size_bytes > 0 && member.quota_bytes > 0) {
+      // A member that reports more than the store has is still removing an earlier compaction.
+      const double compression = std::max(1.0, Real(usage.all_bytes) / Real(member.size_bytes));
+      limits.push_back({LimitKind::kQuota, member.member_id, member.quota_bytes, member.size_bytes,
+                        Real(member.quota_bytes) * compression});
+    }
+    if (const uint64_t bytes_max = member.key_bytes_max.value_or(0); bytes_max > 0) {
+      limits.push_back({LimitKind::kKeyMemory, member.member_id, bytes_max,
+                        UsedBytes(LimitKind::kKeyMemory, usage), Real(bytes_max)});
+    }
+  }
+  return limits;
+}
+
+std::optional<EarlyCompaction> DecideEarlyCompaction(const HistorySamples& samples,
+                                                     const std::vector<HistoryLimit>& limits,
+                                                     CompactorRole role) {
+  const double from_share =
+      role == CompactorRole::kLeader ? kLeaderCompactsFrom : kFollowerCompactsFrom;
+  const auto fullness = [&samples](const HistoryLimit& limit) {
+    return Real(UsedBytes(limit.kind, samples.usage())) / limit.capacity_bytes;
+  };
+  std::optional<EarlyCompaction> furthest;
+  for (const HistoryLimit& limit : limits) {
+    const std::optional<EarlyCompaction> early = DecideForLimit(samples, limit, from_share);
+    if (!early) continue;
+    if (!furthest || early->revision > furthest->revision ||
+        (early->revision == furthest->revision && fullness(limit) > fullness(furthest->limit))) {
+      furthest = early;
+    }
+  }
+  return furthest;
 }
 
 }  // namespace etcdd::server

@@ -8,15 +8,10 @@
 #include "absl/strings/str_cat.h"
 #include "server/apply/txn_ops.h"
 #include "server/base/log.h"
+#include "server/member/admission/key_memory.h"
 
 namespace etcdd::server {
 namespace {
-
-// Parts of the limit, in 64ths, from which on a state holds. It ends a little below.
-constexpr uint64_t kFilling = 48;
-constexpr uint64_t kRefusing = 58;
-constexpr uint64_t kFull = 63;
-constexpr uint64_t kWhole = 64;
 
 // So much memory of leases does not count against keys. It comes from the clients' part of the
 // pool.
@@ -39,6 +34,17 @@ bool Grows(std::string_view key, int64_t lease, const mvcc::Store& store) {
   if (lease == 0) return false;
   const auto found = now.Lookup(key, /*want_value=*/false);
   return !found.ok() || found->state.lease != lease;
+}
+
+// A compaction keeps the deletions of its own revision (KV-071). If those fill the memory, only a
+// later revision lets a compaction free it, and the clients may write nothing but new keys.
+bool NeedsNextRevision(const IndexGuard& guard, const mvcc::Store& store, uint64_t attached) {
+  if (guard.state() != IndexGuard::State::kRefusing) return false;
+  if (store.finished_compact_revision() < store.latest_revision()) return false;
+  const mvcc::StoreStats stats = store.stats();
+  const uint64_t deleted_bytes = Less(stats.index_keys, stats.keys) *
+                                 (stats.key_bytes / std::max<uint64_t>(stats.index_keys, 1));
+  return deleted_bytes > guard.bytes() / kKeyMemorySteps + attached;
 }
 
 Deletion LargestLease(const lease::Lessor& lessor) {
@@ -98,16 +104,16 @@ uint64_t IndexGuard::BytesAbovePool(uint64_t bytes) const {
 }
 
 IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
-  const uint64_t step = bytes_max_ / kWhole;
+  const uint64_t step = bytes_max_ / kKeyMemorySteps;
   const uint64_t against_keys = bytes - exempt_bytes_;
   const uint64_t above_pool = BytesAbovePool(bytes);
-  if (against_keys >= kFull * step) return State::kFull;
+  if (against_keys >= kKeyMemoryFullStep * step) return State::kFull;
   // The reserve for new connections is seldom in use, so keys may overdraw the pool by that much.
-  if (against_keys >= kRefusing * step || above_pool > budget_.newcomer_bytes) {
+  if (against_keys >= kKeyMemoryRefusingStep * step || above_pool > budget_.newcomer_bytes) {
     return State::kRefusing;
   }
-  if (bytes >= kRefusing * step || above_pool > 0) return State::kRefusingLeases;
-  return bytes >= kFilling * step ? State::kFilling : State::kRoom;
+  if (bytes >= kKeyMemoryRefusingStep * step || above_pool > 0) return State::kRefusingLeases;
+  return bytes >= kKeyMemoryFillingStep * step ? State::kFilling : State::kRoom;
 }
 
 void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
@@ -121,7 +127,7 @@ void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& less
   others_ = others;
   const uint64_t bytes_max_before = std::exchange(bytes_max_, budget_.index_bytes_max);
   State now = StateAt(bytes_);
-  if (now < state_) now = std::min(state_, StateAt(bytes_ + bytes_max_ / kWhole));
+  if (now < state_) now = std::min(state_, StateAt(bytes_ + bytes_max_ / kKeyMemorySteps));
   if (others.unaccounted_bytes > 0) now = std::max(now, State::kRefusing);
   const State before = std::exchange(state_, now);
   if (now != before || bytes_max_ != bytes_max_before) WarnOfLeaseEnd();
@@ -172,7 +178,7 @@ const char* IndexGuard::Advice() const {
   const uint64_t key_bytes = bytes_ - lease_bytes_;
   // Users and roles matter only near the end of the pool; a state ends a step below its start.
   const uint64_t auth_bytes =
-      BytesAbovePool(bytes_ + bytes_max_ / kWhole) > 0 ? others_.auth_bytes : 0;
+      BytesAbovePool(bytes_ + bytes_max_ / kKeyMemorySteps) > 0 ? others_.auth_bytes : 0;
   if (others_.unaccounted_bytes > std::max({key_bytes, lease_bytes_, auth_bytes})) {
     return "most memory is unaccounted: restart the member if that lasts";
   }
@@ -230,7 +236,8 @@ absl::Status IndexGuard::CheckAuthRecord() const {
 absl::Status IndexGuard::CheckPut(std::string_view key, int64_t lease,
                                   const mvcc::Store& store) const {
   const uint64_t attached = AttachedBytes(key, lease);
-  return HasRoom(attached) || !Grows(key, lease, store) ? absl::OkStatus() : NoRoom(attached);
+  if (HasRoom(attached) || !Grows(key, lease, store)) return absl::OkStatus();
+  return NeedsNextRevision(*this, store, attached) ? absl::OkStatus() : NoRoom(attached);
 }
 
 absl::Status IndexGuard::CheckTxn(const etcdserverpb::TxnRequest& txn,
@@ -239,7 +246,8 @@ absl::Status IndexGuard::CheckTxn(const etcdserverpb::TxnRequest& txn,
   const auto grows = [&store](const etcdserverpb::RequestOp& op) {
     return op.has_request_put() && Grows(op.request_put().key(), op.request_put().lease(), store);
   };
-  return HasRoom(attached) || !apply::AnyOp(txn, grows) ? absl::OkStatus() : NoRoom(attached);
+  if (HasRoom(attached) || !apply::AnyOp(txn, grows)) return absl::OkStatus();
+  return NeedsNextRevision(*this, store, attached) ? absl::OkStatus() : NoRoom(attached);
 }
 
 absl::Status IndexGuard::CheckDeletion(const Deletion& deletion, uint64_t bytes_free) {

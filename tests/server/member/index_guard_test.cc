@@ -63,6 +63,27 @@ TEST_F(IndexGuardTest, NewKeysAreRefusedAndNothingElse) {
   EXPECT_TRUE(member_.Put("new", "v").ok());
 }
 
+TEST_F(IndexGuardTest, OneWriteFollowsACompactedDeletionSoThatItsKeysCanBeFreed) {
+  ASSERT_TRUE(member_.Start().ok());
+  Fill();
+  const auto compact = [this] {
+    ASSERT_TRUE(member_.Compact(member_.server->store().revision(), /*physical=*/true).ok());
+    member_.clock.AdvanceBy(absl::Seconds(1));
+  };
+  compact();
+  EXPECT_FALSE(member_.Put("new", "v").ok()) << "live keys fill the memory";
+  TxnRequest txn;
+  auto* range = txn.add_success()->mutable_request_delete_range();
+  range->set_key("key10");
+  range->set_range_end("key13");
+  ASSERT_TRUE(member_.Txn(txn).ok());
+  compact();
+  EXPECT_TRUE(member_.Put("first", "v").ok());
+  EXPECT_FALSE(member_.Put("second", "v").ok());
+  compact();
+  EXPECT_TRUE(member_.Put("second", "v").ok());
+}
+
 // Others may have more memory, and take in what this one cannot hold.
 TEST_F(IndexGuardTest, AFullMemberStopsAllOthersFromWriting) {
   ASSERT_TRUE(member_.Start().ok());

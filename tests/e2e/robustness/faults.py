@@ -18,6 +18,9 @@ import small_disk
 from recorded_case import WRITES, RecordedCase
 
 _APPLIED_SNAPSHOT = "applied snapshot"
+# A member logs the second one if its database writes a file before it has noticed the full disk.
+_DISK_FULL = {"the disk is full; this member goes on in its preallocated WAL",
+              "this member waits for free disk space"}
 # More than a leader keeps in its log, by the flags in recorded_case.py.
 _WRITES_BEYOND_LOG = 200
 
@@ -160,8 +163,8 @@ class Faults(RecordedCase):
         ballast = small_disk.fill(self.loop_disks[self.members.index(m)].path, 0)
         try:
             # The member may free a file after the disk was filled.
-            self.until("a full disk", lambda: small_disk.grow(ballast) or (
-                "the disk is full; this member goes on in its preallocated WAL" in m.messages()))
+            self.until("a full disk",
+                       lambda: small_disk.grow(ballast) or _DISK_FULL.intersection(m.messages()))
             self.go_on_without(m, 2 * WRITES)
         finally:
             os.remove(ballast)

@@ -26,6 +26,9 @@ _ETCD_RELEASE = "3.7.4"
 # The checker reads the WALs from their first entry on, so the members keep all files.
 _FLAGS = (*repair_case.FLAGS, "--snapshot-count=50", "--snapshot-catchup-entries=100",
           "--max-wals=0", "--compaction-batch-limit=10", "--watch-progress-notify-interval=100ms")
+# Some of Kubernetes' requests have no deadline. Without pings they stay at a paused member, until
+# no client is left to write.
+_PROXY_FLAGS = ("--dial-keepalive-time=10s", "--dial-keepalive-timeout=2s")
 # So many writes are committed before, during and after each fault.
 WRITES = 40
 _ANSWERED = re.compile(r'^grpc_server_handled_total\{grpc_code="OK",grpc_method="Range".* (\S+)$',
@@ -78,9 +81,8 @@ class RecordedCase(repair_case.RepairCase, proxies.ProxyTest):
         endpoints = [m.endpoint for m in self.members]
         if not plan.through_proxy:
             return endpoints
-        # Each proxy lists another member first.
-        return [self.proxy(",".join(endpoints[first:] + endpoints[:first]), "grpc-proxy").address
-                for first in range(len(endpoints))]
+        return [self.proxy(",".join(endpoints), "grpc-proxy", *_PROXY_FLAGS).address
+                for _ in endpoints]
 
     def _places(self):
         program = released.program(_UPGRADED_RELEASE) if self.plan.needs("release") else None
@@ -120,9 +122,13 @@ class RecordedCase(repair_case.RepairCase, proxies.ProxyTest):
         return self.until(f"the status of {m.name}", self.clients[m].status).header.revision
 
     def await_writes(self, members, count=WRITES):
-        """Waits until each of the members has applied more writes than any of them has now."""
-        wanted = max(map(self.revision, members)) + count
-        self.until(f"{count} writes", lambda: min(map(self.revision, members)) >= wanted)
+        """Waits until each of the members has applied more writes than any of them has now. The
+        traffic is slow while a proxy sends every third request to a faulty member, so only the
+        wait for the next write has a limit."""
+        wanted, reached = max(map(self.revision, members)) + count, 0
+        while reached < wanted:
+            self.until("a write", lambda: min(map(self.revision, members)) > reached)
+            reached = min(map(self.revision, members))
 
     def await_recovery(self):
         """Clients reconnect after a pause, and a member without clients shows no stale data."""

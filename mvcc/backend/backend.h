@@ -45,9 +45,10 @@ struct BackendMemory {
 // The writes that are only in memory.
 struct MemtableUsage {
   uint64_t all_bytes = 0;
-  // Of those whose flush has not begun. The backend writes no file for them below the maximum.
-  uint64_t active_bytes = 0;
-  uint64_t active_bytes_max = 0;
+  // Of one memtable. Backend::HasRoom stays true while fewer than three are full.
+  uint64_t memtable_bytes_max = 0;
+  // The disk has no space for `all_bytes`, so the full memtables stay in memory.
+  bool flush_awaits_space = false;
 };
 
 // A writer that must not block asks Backend::HasRoom again after this time.

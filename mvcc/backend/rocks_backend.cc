@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
+#include <future>
 #include <utility>
 #include <vector>
 
@@ -211,11 +213,11 @@ class RocksBackend : public Backend {
   // Call it once the files are known to be complete, and in a format of this release.
   void StartCleaner() {
     link_->Connect(&cleaner_, &sizes_);
-    // A flush that holds up a caller is tried in any case. If it fails, the member starts again,
-    // and that frees the WAL's preallocated space.
-    space_->LetFlushesWait([this] {
-      return !is_flush_awaited_ && !AreMemtablesFull(families_.key) &&
-             !AreMemtablesFull(families_.other);
+    // A caller that would block needs an answer. A member asks first, before a flush and a write.
+    space_->LetFlushesWait([this](bool has_begun) {
+      return (has_begun || !is_flush_awaited_) &&
+             FullMemtables(families_.key) <= kWaitingMemtablesMax &&
+             FullMemtables(families_.other) <= kWaitingMemtablesMax;
     });
     // After a torn manifest the start may be refused, and a rescue needs the files as they are.
     // If the member goes on, its first write starts the cleaner.
@@ -224,10 +226,11 @@ class RocksBackend : public Backend {
   }
 
   ~RocksBackend() override {
-    space_->LetFlushesWait(nullptr);
+    space_->OnClose();
     link_->Connect(nullptr, nullptr);
     stop_cleaner_ = true;
     cleaner_.Stop();
+    flush_thread_.reset();
     const KeptTables kept(db_->GetEnv(), db_->GetName(), /*torn=*/false);
     // When broken or deleted, closing must not try to write once more.
     if (!health_->Get().ok() ||
@@ -299,7 +302,9 @@ class RocksBackend : public Backend {
     ETCDD_RETURN_IF_ERROR(health_->Get());
     const rocksdb::Status status = FlushFamilies();
     if (!status.ok()) {
-      return health_->Fail(ToStatus("backend flush failed", status));
+      // A flush that has failed is in `health_` already. This one goes on when there is space.
+      const absl::Status failure = ToStatus("backend flush failed", status);
+      return status.IsNoSpace() ? failure : health_->Fail(failure);
     }
     if (keeps_tables_.exchange(false)) KeptTables::GiveUp(db_->GetEnv(), db_->GetName());
     return health_->Get();
@@ -323,11 +328,11 @@ class RocksBackend : public Backend {
     return cache + Property(rocksdb::DB::Properties::kSizeAllMemTables) +
            Property(rocksdb::DB::Properties::kEstimateTableReadersMem);
   }
-  // RocksDB flushes when one family's memtable is full, or at 7/8 of the limit for all.
+  // SetMemory can lower the limit for all memtables, but not the size of one.
   MemtableUsage Memtables() const override {
-    const uint64_t all = memtables_->memory_usage();
-    return {all, space_->has_waiting_flush() ? all : memtables_->mutable_memtable_memory_usage(),
-            std::min<uint64_t>(memtable_bytes_max_, memtables_->buffer_size() / 8 * 7)};
+    const uint64_t within_limit = memtables_->buffer_size() / kWaitingMemtablesMax;
+    return {memtables_->memory_usage(), std::min(memtable_bytes_max_, within_limit),
+            space_->has_waiting_flush()};
   }
   void SetMemory(const BackendMemory& memory) override {
     memtables_->SetBufferSize(MemtablesBytesMax(memory));
@@ -337,6 +342,7 @@ class RocksBackend : public Backend {
  private:
   // What a record costs beside key and value, about.
   static constexpr uint64_t kRecordOverheadBytes = 32;
+  static constexpr std::chrono::milliseconds kInterruptionCheckInterval{50};
 
   uint64_t Property(const std::string& name) const {
     uint64_t total = 0;
@@ -348,12 +354,21 @@ class RocksBackend : public Backend {
   }
 
   // One at a time: each adds a memtable to those that wait, and too many of them hold up writes.
+  // If the disk fills meanwhile, the caller gets NoSpace, and the flush waits without it.
   rocksdb::Status FlushFamilies() {
     const absl::MutexLock lock(&flush_mu_);
+    if (space_->has_interrupted_flush()) return rocksdb::Status::NoSpace();
     is_flush_awaited_ = true;
-    rocksdb::Status status = db_->Flush(rocksdb::FlushOptions(), {families_.other, families_.key});
+    std::packaged_task<rocksdb::Status()> flush(
+        [this] { return db_->Flush(rocksdb::FlushOptions(), {families_.other, families_.key}); });
+    std::future<rocksdb::Status> flushed = flush.get_future();
+    flush_thread_->Post(std::move(flush));
+    bool is_done = false;
+    while (!is_done && !space_->has_interrupted_flush()) {
+      is_done = flushed.wait_for(kInterruptionCheckInterval) == std::future_status::ready;
+    }
     is_flush_awaited_ = false;
-    return status;
+    return is_done ? flushed.get() : rocksdb::Status::NoSpace();
   }
 
   void RefreshRoom() {
@@ -362,16 +377,16 @@ class RocksBackend : public Backend {
     full_.store(full);
     link_->SetMemtablesFill(full || memtables_->memory_usage() > memtables_->buffer_size() / 2);
   }
-  bool AreMemtablesFull(rocksdb::ColumnFamilyHandle* family) const {
+  uint64_t FullMemtables(rocksdb::ColumnFamilyHandle* family) const {
     uint64_t memtables = 0;
     (void)db_->GetIntProperty(family, rocksdb::DB::Properties::kNumImmutableMemTable, &memtables);
-    return memtables >= kWaitingMemtablesMax;
+    return memtables;
   }
   bool IsFull(rocksdb::ColumnFamilyHandle* family, int level0_files_max) const {
     std::string text;
     int files = 0;
     (void)db_->GetProperty(family, rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
-    return AreMemtablesFull(family) ||
+    return FullMemtables(family) >= kWaitingMemtablesMax ||
            (absl::SimpleAtoi(text, &files) && files >= level0_files_max && !AwaitsDiskSpace());
   }
 
@@ -387,6 +402,7 @@ class RocksBackend : public Backend {
   const std::shared_ptr<CleanerLink> link_;
   std::atomic<bool> keeps_tables_;
   absl::Mutex flush_mu_;
+  std::unique_ptr<base::Strand> flush_thread_ = base::NewThreadStrand("etcdd-flush");
   std::atomic<bool> is_flush_awaited_ = false;  // by FlushFamilies
 
   std::atomic<uint64_t> unchecked_bytes_ = 0;  // written since Write last asked RocksDB

@@ -29,7 +29,9 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
       IOStatus status = Timed([&] { return RocksSpace::BeforeWrite(data.size()); });
       return status.ok() ? AppendInSteps(data, options, debug) : status;
     }
-    return Timed([&] { return target()->Append(data, options, debug); });
+    const IOStatus status = AppendWithSpace(data, options, debug);
+    if (!status.ok() && is_manifest_) disk_->has_manifest_failed_ = true;
+    return status;
   }
   IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
                   const rocksdb::DataVerificationInfo& /*checksum*/,
@@ -60,12 +62,19 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
     return status;
   }
 
+  // The file below writes at its own offset, so a second attempt overwrites the first.
+  IOStatus AppendWithSpace(const rocksdb::Slice& data, const IOOptions& options,
+                           IODebugContext* debug) {
+    return RocksSpace::WithSpace(
+        [&] { return disk_->Timed([&] { return target()->Append(data, options, debug); }); });
+  }
+
   // RocksDB's `bytes_per_sync` would leave the last MiB of each file to one sync.
   IOStatus AppendInSteps(rocksdb::Slice data, const IOOptions& options, IODebugContext* debug) {
     constexpr uint64_t kStep = base::WritePacer::kStepBytes;
     while (!data.empty()) {
       const rocksdb::Slice part(data.data(), std::min(data.size(), 2 * kStep));
-      IOStatus status = Timed([&] { return target()->Append(part, options, debug); });
+      IOStatus status = AppendWithSpace(part, options, debug);
       if (!status.ok()) return status;
       data.remove_prefix(part.size());
       size_ += part.size();
@@ -130,8 +139,9 @@ class RocksDisk::Files final : public rocksdb::FileSystemWrapper {
   IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
                            std::unique_ptr<rocksdb::FSWritableFile>* file,
                            IODebugContext* debug) override {
-    IOStatus status =
-        disk_->Timed([&] { return target()->NewWritableFile(path, options, file, debug); });
+    IOStatus status = RocksSpace::WithSpace([&] {
+      return disk_->Timed([&] { return target()->NewWritableFile(path, options, file, debug); });
+    });
     if (!status.ok()) return status;
     *file = std::make_unique<File>(std::move(*file), disk_, path.substr(path.rfind('/') + 1));
     return status;

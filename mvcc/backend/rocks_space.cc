@@ -27,6 +27,13 @@ struct RunningCompaction {
 };
 thread_local RunningCompaction running_compaction;
 
+// The last flush that has begun on this thread. Such a thread writes for nothing else.
+struct RunningFlush {
+  std::weak_ptr<RocksSpace> space;
+  bool is_refused = false;
+};
+thread_local RunningFlush running_flush;
+
 }  // namespace
 
 RocksSpace::RocksSpace(std::shared_ptr<rocksdb::FileSystem> files, std::string directory,
@@ -35,15 +42,20 @@ RocksSpace::RocksSpace(std::shared_ptr<rocksdb::FileSystem> files, std::string d
       directory_(std::move(directory)),
       memtables_(std::move(memtables)) {}
 
-uint64_t RocksSpace::StepBytes(uint64_t written_bytes) const {
+uint64_t RocksSpace::FreeBytes() const {
   uint64_t free = 0;
-  if (!files_->GetFreeSpace(directory_, {}, &free, nullptr).ok()) free = UINT64_MAX;
+  return files_->GetFreeSpace(directory_, {}, &free, nullptr).ok() ? free : UINT64_MAX;
+}
+
+uint64_t RocksSpace::StepBytes(uint64_t written_bytes) const {
   const base::DiskDemands demands{.memtable_bytes = memtables_->memory_usage(),
                                   .step_written_bytes = written_bytes};
-  return base::DivideDisk(free, demands).cleanup_bytes;
+  return base::DivideDisk(FreeBytes(), demands).cleanup_bytes;
 }
 
 rocksdb::IOStatus RocksSpace::BeforeWrite(uint64_t bytes) {
+  if (running_flush.is_refused && !running_flush.space.expired())
+    return rocksdb::IOStatus::NoSpace();
   RunningCompaction& job = running_compaction;
   const std::shared_ptr<RocksSpace> space = job.space.lock();
   if (space == nullptr) return rocksdb::IOStatus::OK();
@@ -77,23 +89,45 @@ void RocksSpace::TryAgain() {
   pauses_.clear();
 }
 
-void RocksSpace::LetFlushesWait(std::function<bool()> may_wait) {
+void RocksSpace::LetFlushesWait(std::function<bool(bool)> may_wait) {
   const absl::MutexLock lock(&flush_mu_);
   may_wait_ = std::move(may_wait);
 }
 
-bool RocksSpace::MayFlushWait() {
-  const absl::MutexLock lock(&flush_mu_);
-  return may_wait_ != nullptr && may_wait_();
+void RocksSpace::OnClose() {
+  is_closing_ = true;
+  LetFlushesWait(nullptr);
 }
 
-// The cleanup's share is what a flush and a start leave.
-void RocksSpace::OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo& /*info*/) {
-  while (MayFlushWait() && StepBytes() == 0) {
+bool RocksSpace::FlushFits() const {
+  return base::FlushFits(FreeBytes(), memtables_->memory_usage());
+}
+
+bool RocksSpace::MayFlushWait(bool has_begun) {
+  const absl::MutexLock lock(&flush_mu_);
+  return may_wait_ != nullptr && may_wait_(has_begun);
+}
+
+void RocksSpace::OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) {
+  while (MayFlushWait(/*has_begun=*/false) && !FlushFits()) {
     has_waiting_flush_ = true;
-    db->GetEnv()->SleepForMicroseconds(kFlushRetryMicroseconds);
+    rocksdb::Env::Default()->SleepForMicroseconds(kFlushRetryMicroseconds);
   }
   has_waiting_flush_ = false;
+  running_flush = {.space = weak_from_this(), .is_refused = is_closing_ && !FlushFits()};
+}
+
+rocksdb::IOStatus RocksSpace::WithSpace(absl::FunctionRef<rocksdb::IOStatus()> call) {
+  rocksdb::IOStatus status = call();
+  const std::shared_ptr<RocksSpace> space = status.ok() ? nullptr : running_flush.space.lock();
+  if (space == nullptr) return status;
+  while (status.IsNoSpace() && space->MayFlushWait(/*has_begun=*/true)) {
+    space->has_waiting_flush_ = space->has_interrupted_flush_ = true;
+    rocksdb::Env::Default()->SleepForMicroseconds(kFlushRetryMicroseconds);
+    if (space->FlushFits()) status = call();
+  }
+  space->has_waiting_flush_ = space->has_interrupted_flush_ = false;
+  return status;
 }
 
 void RocksSpace::BeginCompaction(uint64_t table) {

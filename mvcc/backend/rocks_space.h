@@ -4,7 +4,8 @@
 // so it fails when it has taken its share of the free space. That loses nothing: RocksDB deletes
 // its output, and it is tried again later.
 //
-// A flush that fails stops the member. So one that does not fit waits, while its memtable can stay.
+// A flush that fails stops the member. So one that may not fit waits, and its memtable stays. It
+// also waits if the disk fills while it writes.
 //
 // Thread-safe. Private to this folder.
 
@@ -16,6 +17,7 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/functional/function_ref.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
 #include "rocksdb/file_system.h"
@@ -33,7 +35,8 @@ class RocksSpace final : public rocksdb::EventListener,
 
   // How much a compaction may write in all, if it has written so much. Blocks.
   uint64_t StepBytes(uint64_t written_bytes = 0) const;
-  // Call it before each write to a table or blob file. Only a compaction's thread gets an error.
+  // Call it before each write to a table or blob file. A compaction can get an error, and so can a
+  // flush after OnClose.
   static rocksdb::IOStatus BeforeWrite(uint64_t bytes);
 
   // Whether a compaction has failed for lack of space in the last seconds.
@@ -42,10 +45,17 @@ class RocksSpace final : public rocksdb::EventListener,
   // until more space is free. This call ends that backoff.
   void TryAgain();
 
+  // Makes a call that creates a file or appends to it. On a flush's thread, the call is repeated
+  // when a full disk has space again.
+  static rocksdb::IOStatus WithSpace(absl::FunctionRef<rocksdb::IOStatus()> call);
+
   // A flush waits for space only while `may_wait` is true. It is called on the flush's thread.
-  // After this call with null, no flush waits.
-  void LetFlushesWait(std::function<bool()> may_wait);
+  void LetFlushesWait(std::function<bool(bool has_begun)> may_wait);
+  // Afterwards a flush that may not fit fails before it writes a byte.
+  void OnClose();
   bool has_waiting_flush() const { return has_waiting_flush_; }
+  // Whether that flush has begun, and has met the full disk.
+  bool has_interrupted_flush() const { return has_interrupted_flush_; }
   void OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo& info) override;
 
   // Call both on the compacting thread. `table` is the number of an input table, and identifies the
@@ -63,7 +73,9 @@ class RocksSpace final : public rocksdb::EventListener,
   };
 
   bool Allows(uint64_t oldest_table, uint64_t written_bytes);
-  bool MayFlushWait();
+  uint64_t FreeBytes() const;
+  bool FlushFits() const;
+  bool MayFlushWait(bool has_begun);
 
   const std::shared_ptr<rocksdb::FileSystem> files_;
   const std::string directory_;
@@ -71,8 +83,10 @@ class RocksSpace final : public rocksdb::EventListener,
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
 
   std::atomic<bool> has_waiting_flush_ = false;
+  std::atomic<bool> has_interrupted_flush_ = false;
+  std::atomic<bool> is_closing_ = false;
   absl::Mutex flush_mu_;
-  std::function<bool()> may_wait_ ABSL_GUARDED_BY(flush_mu_);
+  std::function<bool(bool)> may_wait_ ABSL_GUARDED_BY(flush_mu_);
 
   mutable absl::Mutex mu_;
   absl::Duration short_until_ ABSL_GUARDED_BY(mu_);

@@ -39,6 +39,7 @@ constexpr auto kOptionalCalls = std::to_array<OptionalCall>({
     {SYS_fstatfs, "fstatfs"},
     {SYS_getpriority, "getpriority"},
     {SYS_getrusage, "getrusage"},
+    {SYS_ioctl, "ioctl"},
     {SYS_linkat, "linkat"},
     {SYS_readahead, "readahead"},
     {SYS_setpriority, "setpriority"},

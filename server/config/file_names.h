@@ -53,6 +53,8 @@ inline constexpr char kFailoverRecordName[] = "etcdd.failover";
 inline constexpr char kReuseNoteName[] = "etcdd.revisions";
 // The member's cluster was created empty and has met the cluster that it came from (yield_mark.h).
 inline constexpr char kYieldMarkName[] = "etcdd.yielded";
+// How old the revisions are, for the early compaction (daemon/history_file.h).
+inline constexpr char kAgesFileName[] = "etcdd.ages";
 // Which timeline of the archive the files belong to.
 inline constexpr char kTimelineFileName[] = "etcdd.timeline";
 

@@ -103,8 +103,9 @@ uint64_t Throttle::MemoryBytes() const { return writes_.bytes() + own_put_bytes_
 void Throttle::Propose(uint64_t id, base::Bytes data, std::optional<WriterId> writer) {
   Write write{writer.value_or(WriterId()), id, std::move(data)};
   // A delete may free the space for which the puts in the window wait.
-  if (!options_.has_window || !writer.has_value() ||
-      (!puts_.empty() && !parts_.has_puts(write.data.view()))) {
+  const bool is_space_short = window_.is_narrowed() || !puts_.empty();
+  if (!(options_.has_window || window_.is_narrowed()) || !writer.has_value() ||
+      (is_space_short && !parts_.has_puts(write.data.view()))) {
     return AddOwn(std::move(write));
   }
   const absl::Duration now = parts_.clock->Monotonic();

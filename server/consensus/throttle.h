@@ -54,6 +54,8 @@ class Throttle {
 
   // Puts pass at this rate, until `allowed_bytes` have passed. UINT64_MAX is no limit.
   void SetLimits(uint64_t bytes_per_second, uint64_t allowed_bytes);
+  // As WriteWindow::Narrow. It also holds for a member that has no window otherwise.
+  void NarrowWindow(uint64_t bytes) { window_.Narrow(bytes); }
   // What is left of `allowed_bytes`.
   uint64_t allowed_bytes() const { return allowed_bytes_; }
 

@@ -15,7 +15,8 @@ constexpr absl::Duration kInFlightForMax = absl::Minutes(1);
 }  // namespace
 
 bool WriteWindow::IsOpen(absl::Duration now) const {
-  return bytes_ < bytes_max_ || now - writes_.back().sent_at > kClosedForMax;
+  return bytes_ < std::min(bytes_max_, narrowed_bytes_) ||
+         now - writes_.back().sent_at > kClosedForMax;
 }
 
 void WriteWindow::Add(uint64_t id, uint64_t bytes, absl::Duration now) {

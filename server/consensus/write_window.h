@@ -1,8 +1,8 @@
 #pragma once
 
 // Limits the bytes of its clients' writes that a member has in flight: proposed and not applied.
-// Nobody can pass those, so the rest of a flood waits in a fair queue. The limit is fixed, because
-// a latency does not tell a queue from a slow disk (ADR 0039).
+// Nobody can pass those, so the rest of a flood waits in a fair queue. The limit ignores the
+// latency, which does not tell a queue from a slow disk (ADR 0039). Only full disks lower it.
 //
 // Pure: the caller tells the time, which never goes back.
 
@@ -19,6 +19,10 @@ class WriteWindow {
  public:
   // Requires: bytes_max > 0.
   explicit WriteWindow(uint64_t bytes_max) : bytes_max_(bytes_max) {}
+
+  // Lowers the limit to `bytes` until the next call. Requires: bytes > 0.
+  void Narrow(uint64_t bytes) { narrowed_bytes_ = bytes; }
+  bool is_narrowed() const { return narrowed_bytes_ < bytes_max_; }
 
   // Whether the next write may go, whatever its size.
   bool IsOpen(absl::Duration now) const;
@@ -44,6 +48,7 @@ class WriteWindow {
   void RemoveOldest();
 
   const uint64_t bytes_max_;
+  uint64_t narrowed_bytes_ = UINT64_MAX;
   std::deque<Write> writes_;           // in flight, oldest first
   absl::flat_hash_set<uint64_t> ids_;  // of writes_
   uint64_t bytes_ = 0;                 // of writes_

@@ -27,6 +27,7 @@ etcdd_library(
     take_over.cc
     tracing.cc
     audit_log.cc
+    shared_blocks.cc
     space_wait.cc
     missing_mount.cc
   HEADERS
@@ -38,6 +39,7 @@ etcdd_library(
     disk_space.h
     missing_mount.h
     root_user.h
+    shared_blocks.h
     space_wait.h
     start_line.h
     take_over.h

@@ -45,6 +45,7 @@
 #include "server/daemon/missing_mount.h"
 #include "server/daemon/probe_server.h"
 #include "server/daemon/root_user.h"
+#include "server/daemon/shared_blocks.h"
 #include "server/daemon/space_wait.h"
 #include "server/daemon/start_line.h"
 #include "server/daemon/take_over.h"
@@ -261,6 +262,7 @@ class Daemon {
     parts.process_bytes = [this] { return AnonymousBytes(*fs_); };
     parts.disk_free_bytes = [this] { return wal_space_.free_bytes(); };
     parts.database_free_bytes = [this] { return data_space_.free_bytes(); };
+    parts.wal_shares_blocks = [this] { return shared_blocks_.any(); };
     parts.measure_disks = [this] {
       wal_space_.Measure();
       data_space_.Measure();
@@ -353,6 +355,7 @@ class Daemon {
     SignalWatcher signals(&loop_, [this](int number) { BeginStop(number); });
     wal_space_.Start();
     data_space_.Start();
+    shared_blocks_.Start();
     backup_.Start(&*run_);
     host_.Serve(server_);
     for (const Url& url : config_.listen_peer_urls) {
@@ -483,6 +486,7 @@ class Daemon {
   SettingsWatch settings_watch_{&config_, &clock_, &loop_};
   DiskSpace wal_space_{&loop_, dir_.WalDir()};
   DiskSpace data_space_{&loop_, dir_.SnapDir()};
+  SharedBlocks shared_blocks_{&loop_, dir_};
   DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};
   size_t connections_max_ = 0;
   ReuseNote reuse_note_;

@@ -4,13 +4,14 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
+#include "server/config/file_names.h"
 #include "server/datadir/bootstrap_id_file.h"
 
 namespace etcdd::server {
 namespace {
 
 std::string HistoryAgesPath(const DataDir& dir) {
-  return base::JoinPath(dir.SnapDir(), "etcdd.ages");
+  return base::JoinPath(dir.SnapDir(), kAgesFileName);
 }
 
 // The file's first line. Blocks.

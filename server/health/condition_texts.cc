@@ -103,7 +103,7 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Close connections, or raise the hard limit of open files (LimitNOFILE) and restart it."},
       {"disk_out_of_space", kWarning,
        "The disk has no space for puts. The member refuses them when its preallocated WAL or its "
-       "memtable is full.",
+       "memtables are full.",
        "Free space on the disk soon, or enlarge it."},
       {"disk_slow", kWarning, "The disk takes long to sync the WAL.", kFasterDisk},
       {"disk_stalls_repeat", kWarning, "The disk has stalled several times in the last hour.",

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "server/health/diagnosis.h"
+
 namespace etcdd::server {
 namespace {
 
@@ -24,6 +26,9 @@ MemberFacts FactsFromReply(const v1::MemberOverview& member, uint64_t due_index)
   facts.is_behind = facts.reports_faults && vitals.applied_index() < due_index;
   facts.disk_is_stalled = vitals.disk_is_stalled();
   facts.disk_is_slow = vitals.disk_is_slow();
+  facts.disk_is_almost_full = std::ranges::any_of(vitals.conditions(), [](const auto& each) {
+    return IsKind(each, base::ConditionKind::kDiskAlmostFull);
+  });
   facts.disk_is_out_of_space = vitals.disk_is_out_of_space();
   facts.disk_is_full = vitals.disk_is_full();
   facts.key_memory_is_full = vitals.key_memory_is_full();

@@ -35,6 +35,7 @@ struct MemberFacts {
   bool has_corruption_alarm = false;
   bool disk_is_stalled = false;
   bool disk_is_slow = false;
+  bool disk_is_almost_full = false;
   bool disk_is_out_of_space = false;  // it still stores puts, but should not lead
   bool disk_is_full = false;
   bool key_memory_is_full = false;

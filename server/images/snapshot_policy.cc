@@ -24,16 +24,20 @@ void SnapshotPolicy::Start(SnapshotPoint point) {
              {"local-member-snapshot-count", count_},
              {"snapshot-forced", IsForced(point.index)}});
   parts_.background->Post([this, alive = lifetime_.token(), point = std::move(point)]() mutable {
+    const auto postpone = [this, alive] {
+      if (!alive) return;
+      running_ = false;
+      is_postponed_ = true;
+    };
     if (parts_.flush_fits != nullptr && !parts_.flush_fits(*point.backend)) {
-      return parts_.strand->Post([this, alive] {
-        if (!alive) return;
-        running_ = false;
-        is_postponed_ = true;
-      });
+      return parts_.strand->Post(postpone);
     }
     ETCDD_FAILPOINT(backendBeforeFlush);
     absl::Status status = point.backend->Flush();
     ETCDD_FAILPOINT(backendAfterFlush);
+    if (absl::IsResourceExhausted(status) && point.backend->Memtables().flush_awaits_space) {
+      return parts_.strand->Post(postpone);
+    }
     point.backend.reset();
     if (status.ok()) status = parts_.save_snapshot(point);
     parts_.strand->Post([this, alive, point = std::move(point), status]() mutable {

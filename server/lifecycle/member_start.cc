@@ -195,6 +195,7 @@ absl::Status MemberStart::Act(const StartStep& step) {
     case kLock:
       if (facts_.directory.problem.ok()) ETCDD_RETURN_IF_ERROR(PrepareDataDir());
       ETCDD_RETURN_IF_ERROR(LockDataDir());
+      if (facts_.directory.problem.ok()) storage_.FreeSpaceToWrite();
       return ReadFiles();
     case kDropNote:
       ETCDD_CHECK(lock_ != nullptr && facts_.directory.owner.has_value());
@@ -300,10 +301,14 @@ absl::Status MemberStart::PrepareDataDir() {
     ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs_, DirectoryIdPath(dir_), ""));
   }
   ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
-  ETCDD_RETURN_IF_ERROR(fs_.CheckWritable(dir_.MemberDir()));
-  ETCDD_RETURN_IF_ERROR(fs_.CheckWritable(dir_.SnapDir()));
-  // Found out here and not at the next segment, when the member would have to stop.
-  return fs_.Exists(dir_.WalDir()) ? fs_.CheckWritable(dir_.WalDir()) : absl::OkStatus();
+  // Found out here and not at the next file, when the member would have to stop.
+  for (const std::string& directory : {dir_.MemberDir(), dir_.SnapDir(), dir_.WalDir()}) {
+    if (!fs_.Exists(directory)) continue;
+    const absl::Status writable = fs_.CheckWritable(directory);
+    // A full XFS makes no file. The member can free space only once it has the lock.
+    if (!IsDiskFull(writable)) ETCDD_RETURN_IF_ERROR(writable);
+  }
+  return absl::OkStatus();
 }
 
 absl::Status MemberStart::LockDataDir() {

@@ -71,6 +71,10 @@ uint64_t MemberStorage::MeasureDisks() const {
   return parts_.server->disk_free_bytes ? parts_.server->disk_free_bytes() : UINT64_MAX;
 }
 
+void MemberStorage::FreeSpaceToWrite() const {
+  if (MeasureDisks() < base::kDiskBytesToStart) FreeWalSpace();
+}
+
 void MemberStorage::FreeWalSpace() const {
   if (base::DivideDisk(MeasureDisks()).keeps_old_wal) return;
   if (!wal::Wal::Exists(fs_, dir_.WalDir())) return;

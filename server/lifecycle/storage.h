@@ -58,6 +58,9 @@ class MemberStorage {
   // The revision of the closed database, and the index of its last entry. Both are 0 if it cannot
   // be read: Open reports that.
   std::pair<int64_t, uint64_t> StoredProgress() const;
+  // If not even a small file fits on the disk, frees the WAL's preallocated space before Open
+  // would. Requires: the data directory is locked by this process.
+  void FreeSpaceToWrite() const;
   // Removes what interrupted work left, opens the backend, and brings it to where the WAL's newest
   // snapshot is. Requires: the data directory is locked by this process.
   absl::Status Open();

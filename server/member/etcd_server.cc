@@ -400,7 +400,7 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
                            free = parts_.database_free_bytes](const mvcc::Backend& backend) {
     if (measure == nullptr) return true;
     measure();
-    return FlushMayFit(free(), backend.Memtables().all_bytes);
+    return base::FlushFits(free(), backend.Memtables().all_bytes);
   };
   own_.snapshots = std::make_unique<SnapshotPolicy>(
       SnapshotPolicy::Parts{.strand = parts_.strand,
@@ -531,6 +531,9 @@ void EtcdServer::MakeDiskGuard() {
     refusal.status = std::move(status);
     own_.proposals->Finish(id, std::move(refusal), parts_.clock->Monotonic());
   };
+  const auto restart = [this](const absl::Status& reason) {
+    parts_.strand->Post(lifetime_.Guard([this, reason] { Fail(reason); }));
+  };
   const bool measures = parts_.measure_disks != nullptr;
   own_.disk_guard = std::make_unique<DiskGuard>(
       DiskGuard::Parts{
@@ -543,13 +546,15 @@ void EtcdServer::MakeDiskGuard() {
           .cluster = &own_.overview->facts(),
           .wal_free_bytes = measures ? parts_.disk_free_bytes : nullptr,
           .database_free_bytes = parts_.database_free_bytes,
+          .wal_shares_blocks = parts_.wal_shares_blocks,
           .purge_files = purge_files,
           .take_due_snapshot = take_due_snapshot,
           .transfer_leadership =
               [this](base::Task done) { own_.leadership->HandOver(std::move(done)); },
           .raise_alarm =
               [this](base::Task done) { own_.no_space->Raise(/*cost=*/0, std::move(done)); },
-          .fail_unsent = fail_unsent},
+          .fail_unsent = fail_unsent,
+          .restart = restart},
       DiskGuard::Options{.member_id = own_.identity.member_id,
                          .overview_interval = options_.timeouts().Question()});
 }

@@ -131,6 +131,9 @@ struct EtcdServerParts {
   std::function<uint64_t()> database_free_bytes = nullptr;
   // Brings both figures up to date. Blocks; called on any thread. Null: they do not limit puts.
   std::function<void()> measure_disks = nullptr;
+  // Whether a copy shares blocks with the WAL, which then needs free space to write. Must not
+  // block.
+  std::function<bool()> wal_shares_blocks = nullptr;
   // Memory of the process that cannot be taken away; null: it is not known.
   std::function<uint64_t()> process_bytes;
   // This member cannot go on. Called at most once, on the strand.

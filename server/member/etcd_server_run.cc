@@ -166,6 +166,7 @@ ServingFacts EtcdServer::GatherServingFacts() const {
           .is_leader = is_leader(),
           .is_standby = is_standby(),
           .is_corrupt = own_.standbys->is_corrupt(),
+          .is_stuck = own_.disk_guard->stops_apply(),
           .waits_for_wal = own_.apply->blocked_by_wal(),
           .disk_stall = own_.disk->Stall(),
           .disk_is_full = own_.disk_guard->is_full(),

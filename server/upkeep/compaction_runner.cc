@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "mvcc/backend/backend.h"
-#include "server/base/disk/disk_budget.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/metrics/server_metrics.h"
@@ -13,14 +12,9 @@ namespace etcdd::server {
 namespace {
 
 constexpr absl::Duration kDiskSpaceAwaited = absl::Milliseconds(100);
-
-// On a disk without space for a flush, further deletions would overfill the memtables.
-bool AwaitsFlush(const CompactionRunner::Parts& parts) {
-  if (parts.database_free_bytes == nullptr) return false;
-  const mvcc::MemtableUsage memtables = parts.backend->Memtables();
-  return memtables.active_bytes > memtables.active_bytes_max &&
-         base::DivideDisk(parts.database_free_bytes()).put_bytes == 0;
-}
+// Without space for a flush, compactions may fill this part of a memtable. The rest is for clients.
+constexpr uint64_t kPartOfMemtable = 4;
+constexpr uint64_t kMemtableBytesPerRecord = 32;  // beside its key
 
 }  // namespace
 
@@ -93,7 +87,9 @@ void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr
                               absl::Duration took) {
   const bool is_last = more.ok() && !*more;
   // The loop would block on full memtables, or behind the worker's write of a held batch.
-  const bool awaits_flush = AwaitsFlush(parts_);
+  const mvcc::MemtableUsage memtables = parts_.backend->Memtables();
+  if (!memtables.flush_awaits_space) unflushed_bytes_ = 0;
+  const bool awaits_flush = unflushed_bytes_ > memtables.memtable_bytes_max / kPartOfMemtable;
   if (more.ok() &&
       (awaits_flush || !parts_.backend->HasRoom() || (*more && parts_.store->holds_writes()))) {
     auto again = [this, batch = std::move(batch), is_last, took]() mutable {
@@ -110,6 +106,7 @@ void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr
     return;
   }
   parts_.metrics->compaction_step_ms.Observe(absl::ToDoubleMilliseconds(took));
+  unflushed_bytes_ += batch->bytes() + batch->count() * kMemtableBytesPerRecord;
   absl::Status status = more.status();
   if (status.ok() && batch->count() > 0) {
     if (is_last) {

@@ -96,6 +96,7 @@ class CompactionRunner {
   absl::Duration started_;
   Waiting waiting_;
   base::Task last_step_;        // waits for the end of a batch
+  uint64_t unflushed_bytes_ = 0;  // written since a flush began to wait for disk space
   uint64_t backlog_bytes_ = 0;  // applied since there was nothing to remove
   bool holds_up_backlog_ = false;
   bool stopped_ = false;

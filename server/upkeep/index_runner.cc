@@ -95,9 +95,12 @@ void IndexRunner::RunStep(absl::Duration pause) {
 }
 
 void IndexRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Duration took) {
-  if (!parts_.backend->HasRoom() || parts_.store->holds_writes()) {
+  // On a full disk, the memtables are for the clients.
+  const bool awaits_space = parts_.backend->Memtables().flush_awaits_space;
+  if (awaits_space || !parts_.backend->HasRoom() || parts_.store->holds_writes()) {
     parts_.strand->PostAfter(
-        mvcc::kRoomAwaited, lifetime_.Guard([this, batch = std::move(batch), more, took]() mutable {
+        awaits_space ? kIndexCheckInterval : mvcc::kRoomAwaited,
+        lifetime_.Guard([this, batch = std::move(batch), more, took]() mutable {
           OnStep(std::move(batch), more, took);
         }));
     return;

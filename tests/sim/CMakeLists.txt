@@ -132,6 +132,7 @@ etcdd_test(NAME sim_scenarios_test
     scenarios_test.cc
     simulation_test.cc
     identity_scenarios_test.cc
+    shortage_scenarios_test.cc
     space_scenarios_test.cc
     standby_scenarios_test.cc
     share_scenarios_test.cc

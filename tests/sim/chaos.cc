@@ -177,7 +177,7 @@ void Chaos::FullDisk() {
     member->disk().SetRoom(bytes);
   } else {
     Note(member, "other files fill the disk");
-    member->disk().Fill(/*memtable_bytes=*/16 * bytes);
+    member->disk().Fill({.memtable_bytes_max = 5 * bytes});
   }
   world_->PostAfter(Up(kFullMax), [member] { member->disk().Repair(); });
 }

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/buckets.h"
 #include "server/base/check.h"
+#include "server/base/disk/disk_budget.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
@@ -86,17 +87,23 @@ class OpenedBackend final : public mvcc::PlainBackend {
   OpenedBackend(Scheduler* scheduler, SimDisk* disk, mvcc::MemBackend* backend)
       : scheduler_(scheduler), disk_(disk), backend_(backend) {}
 
-  bool HasRoom() override { return std::ranges::min(flush_ends_) <= scheduler_->Now(); }
+  bool HasRoom() override {
+    const mvcc::MemtableUsage memtables = Memtables();
+    if (memtables.flush_awaits_space &&
+        memtables.all_bytes >= kFlushingMemtablesMax * memtables.memtable_bytes_max) {
+      return false;
+    }
+    return std::ranges::min(flush_ends_) <= scheduler_->Now();
+  }
   std::unique_ptr<mvcc::Batch> NewBatch() override { return backend_->NewBatch(); }
   absl::Status Write(mvcc::Batch& batch) override {
     ETCDD_CHECK_MSG(HasRoom() || !scheduler_->OnLoop(), "the loop blocks on full memtables");
     absl::Duration& first_end = *std::ranges::min_element(flush_ends_);
     scheduler_->Charge(std::max(first_end - scheduler_->Now(), absl::ZeroDuration()));
-    if (const std::optional<uint64_t> room = disk_->memtable_room()) {
-      bytes_since_fill_ += batch.bytes();
-      return bytes_since_fill_ <= *room ? backend_->Write(batch) : FlushFailure();
+    if (Shortage* const shortage = disk_->shortage()) {
+      shortage->memtables_bytes += batch.bytes();
+      return backend_->Write(batch);
     }
-    bytes_since_fill_ = 0;
     memtable_bytes_ += batch.bytes();
     if (memtable_bytes_ >= (disk_->sound() ? kMemtableBytes : kTinyMemtableBytes)) {
       memtable_bytes_ = 0;
@@ -114,12 +121,16 @@ class OpenedBackend final : public mvcc::PlainBackend {
   absl::Status Flush() override {
     scheduler_->Charge(disk_->DrawFlushTime());
     ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
-    return disk_->memtable_room().has_value() ? FlushFailure() : backend_->Flush();
+    Shortage* const shortage = disk_->shortage();
+    if (shortage == nullptr || FlushIfItFits(shortage)) return backend_->Flush();
+    return absl::ResourceExhaustedError("flush: No space left on device");
   }
   mvcc::MemtableUsage Memtables() const override {
-    const std::optional<uint64_t> room = disk_->memtable_room();
-    if (!room.has_value()) return {};
-    return {bytes_since_fill_, bytes_since_fill_, *room};
+    Shortage* const shortage = disk_->shortage();
+    if (shortage == nullptr) return {};
+    const bool waits =
+        shortage->memtables_bytes > shortage->memtable_bytes_max && !FlushIfItFits(shortage);
+    return {shortage->memtables_bytes, shortage->memtable_bytes_max, waits};
   }
   void CompactHint(uint64_t deleted_bytes) override { backend_->CompactHint(deleted_bytes); }
   void WhenCompacted(Compacted done) override { backend_->WhenCompacted(std::move(done)); }
@@ -128,14 +139,15 @@ class OpenedBackend final : public mvcc::PlainBackend {
   uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
 
  private:
-  static absl::Status FlushFailure() {
-    return absl::ResourceExhaustedError("flush: No space left on device");
+  static bool FlushIfItFits(Shortage* shortage) {
+    if (!base::FlushFits(shortage->database_free_bytes, shortage->memtables_bytes)) return false;
+    shortage->database_free_bytes -= std::exchange(shortage->memtables_bytes, 0);
+    return true;
   }
 
   Scheduler* const scheduler_;
   SimDisk* const disk_;
   mvcc::MemBackend* const backend_;
-  uint64_t bytes_since_fill_ = 0;
   uint64_t memtable_bytes_ = 0;
   std::array<absl::Duration, kFlushingMemtablesMax> flush_ends_;
 };
@@ -350,10 +362,17 @@ void SimDisk::SetRoom(uint64_t bytes) {
   files_->SetCapacity(files_->used_bytes() + bytes);
 }
 
-void SimDisk::Fill(uint64_t memtable_bytes) {
+void SimDisk::Fill(const Shortage& shortage) {
+  const uint64_t held = shortage_.value_or(shortage).memtables_bytes;
+  shortage_ = shortage;
+  shortage_->memtables_bytes = held;
   SetRoom(0);
-  Limit(put_rate_, 0);
-  memtable_room_ = memtable_bytes;
+  if (wal_free_bytes() > 0 || database_free_bytes() > 0) files_->SetCapacity(std::nullopt);
+  ++mishaps_;
+}
+
+uint64_t SimDisk::wal_free_bytes() const {
+  return shortage_.value_or(Shortage()).wal_free_bytes.value_or(database_free_bytes());
 }
 
 void SimDisk::Repair() {
@@ -364,13 +383,14 @@ void SimDisk::Repair() {
   files_->ClearFaults();
   files_->PowerOffAfter(std::numeric_limits<uint64_t>::max());
   put_rate_ = free_bytes_ = UINT64_MAX;
-  memtable_room_.reset();
+  shortage_.reset();
   EndSlowness();
   rotten_ = nullptr;
 }
 
 void SimDisk::CrashBackends() {
   faulty_ = false;
+  if (shortage_.has_value()) shortage_->memtables_bytes = 0;
   // RocksDB may have flushed by itself, up to any batch.
   for (auto& [id, backend] : backends_) {
     backend.Crash(flushes_unasked_ ? random_->Uniform(backend.unflushed_batches() + 1) : 0);

@@ -36,6 +36,16 @@ struct DiskSpeed {
   absl::Duration stall_max = absl::ZeroDuration();
 };
 
+// What other files leave of a member's disks.
+struct Shortage {
+  uint64_t memtable_bytes_max = 0;
+  uint64_t memtables_bytes = 0;  // what they hold
+  // Each flush takes its part. UINT64_MAX: only the WAL's disk is full.
+  uint64_t database_free_bytes = 0;
+  // Only if the WAL has a disk of its own. If both are 0, no file can grow.
+  std::optional<uint64_t> wal_free_bytes = std::nullopt;
+};
+
 class SimDisk final : public base::FileSystem {
  public:
   // `scheduler` outlives the disk.
@@ -77,7 +87,10 @@ class SimDisk final : public base::FileSystem {
     ++mishaps_;
   }
   uint64_t put_rate() const { return put_rate_; }
-  uint64_t free_bytes() const { return free_bytes_; }
+  uint64_t wal_free_bytes() const;
+  uint64_t database_free_bytes() const {
+    return shortage_.has_value() ? shortage_->database_free_bytes : free_bytes_;
+  }
   // It is as fast as usual, and nothing below is wrong with it.
   bool sound() const {
     return !speed_.has_value() && !stalled() && !full_ && !faulty_ && !storage_damaged_ &&
@@ -95,10 +108,11 @@ class SimDisk final : public base::FileSystem {
   void FailSoon(testing::FileFault fault);
   void LosePowerAfter(uint64_t writes);
   void SetRoom(uint64_t bytes);  // so much more fits on the disk
-  // Other files take all free space, and the member measures that. No file can grow, and each flush
-  // fails. So does a write to a backend after `memtable_bytes` more.
-  void Fill(uint64_t memtable_bytes);
-  std::optional<uint64_t> memtable_room() const { return memtable_room_; }
+  // Other files take the free space, and the member measures that. A second call keeps what the
+  // memtables hold.
+  void Fill(const Shortage& shortage);
+  // Null unless the disk is filled. The backends keep it up to date.
+  Shortage* shortage() { return shortage_.has_value() ? &*shortage_ : nullptr; }
   void Repair();
   // Something of the above may be the cause of an error, also of one that is told only now.
   bool troubled() const {
@@ -183,7 +197,7 @@ class SimDisk final : public base::FileSystem {
   uint64_t mishaps_ = 0;
   uint64_t put_rate_ = UINT64_MAX;
   uint64_t free_bytes_ = UINT64_MAX;
-  std::optional<uint64_t> memtable_room_;  // from Fill until Repair
+  std::optional<Shortage> shortage_;  // from Fill until Repair
   std::unique_ptr<testing::FaultFileSystem> files_;
   std::map<int, mvcc::MemBackend> backends_;  // by the number in the directory's file CURRENT
   int last_backend_ = 0;

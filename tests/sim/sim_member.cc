@@ -61,8 +61,8 @@ struct SimMember::Run {
     parts.server.clock = &member->clock_;
     parts.server.random = random.get();
     parts.server.metrics = &counts;
-    parts.server.disk_free_bytes = [member] { return member->disk_.free_bytes(); };
-    parts.server.database_free_bytes = parts.server.disk_free_bytes;
+    parts.server.disk_free_bytes = [member] { return member->disk_.wal_free_bytes(); };
+    parts.server.database_free_bytes = [member] { return member->disk_.database_free_bytes(); };
     parts.server.measure_disks = [] {};
     member->requests_.AddParts(settings.requests, &parts.server);
     parts.server.on_fatal = [this, member](const absl::Status& status) {

@@ -115,7 +115,7 @@ TEST_F(SpaceScenario, AMemberServesFromItsPreallocatedWalUntilThatIsUsedUp) {
     RunFor(absl::Seconds(5));
     SimMember* const full = leads ? Leader() : Follower();
     const auto life = full->life();
-    full->disk().Fill(/*memtable_bytes=*/1 << 20);
+    full->disk().Fill({.memtable_bytes_max = 1 << 20});
     RunFor(absl::Milliseconds(500));
     EXPECT_FALSE(full->server().is_leader());
     PutOneByOne(full, 90);
@@ -136,12 +136,12 @@ TEST_F(SpaceScenario, AMemberServesFromItsPreallocatedWalUntilThatIsUsedUp) {
   }
 }
 
-TEST_F(SpaceScenario, PutsStopBeforeTheMemtableIsFull) {
+TEST_F(SpaceScenario, PutsStopBeforeTheMemtablesAreFull) {
   Start(3, FrequentSnapshots);
   RunFor(absl::Seconds(5));
   SimMember* const full = Follower();
   const auto life = full->life();
-  full->disk().Fill(/*memtable_bytes=*/30 * kValueBytes);
+  full->disk().Fill({.memtable_bytes_max = 10 * kValueBytes});
   RunFor(absl::Milliseconds(500));
   PutOneByOne(full, 10);
   SendPuts(Leader(), 50);
@@ -156,7 +156,8 @@ TEST_F(SpaceScenario, AllMembersServeWithoutFreeSpaceAndThenRaiseTheAlarm) {
   for (const int members : {1, 3}) {
     Start(members, FrequentSnapshots);
     Put(Leader(), "old", "v");
-    for (SimMember* const each : sim_->cluster().Active()) each->disk().Fill(60 * kValueBytes);
+    for (SimMember* const each : sim_->cluster().Active())
+      each->disk().Fill({.memtable_bytes_max = 20 * kValueBytes});
     RunFor(absl::Seconds(10));
     const uint64_t term = Leader()->server().raft_term();
     PutOneByOne(&member(0), 30);
@@ -177,7 +178,8 @@ TEST_F(SpaceScenario, AllMembersServeWithoutFreeSpaceAndThenRaiseTheAlarm) {
 TEST_F(SpaceScenario, WritesToThePreallocatedWalSurviveACrashOfAllMembers) {
   for (const CrashKind kind : {CrashKind::kKill, CrashKind::kPowerOff}) {
     Start(3, FrequentSnapshots);
-    for (SimMember* const each : sim_->cluster().Active()) each->disk().Fill(1 << 20);
+    for (SimMember* const each : sim_->cluster().Active())
+      each->disk().Fill({.memtable_bytes_max = 1 << 20});
     RunFor(absl::Seconds(10));
     PutOneByOne(Leader(), 90);
     const int64_t revision = Get(Leader(), "k").revision;
@@ -199,10 +201,10 @@ TEST_F(SpaceScenario, AMemberWithoutFreeSpaceIsNeitherChosenNorPreferredAsLeader
     Crash(preferred);
     preferred->settings().flags.leader_priority = 1;
     Restart(preferred);
-    preferred->disk().Fill(1 << 20);
+    preferred->disk().Fill({.memtable_bytes_max = 1 << 20});
     const uint64_t term = other->server().raft_term();
     RunFor(absl::Seconds(30));
-    Leader()->disk().Fill(1 << 20);
+    Leader()->disk().Fill({.memtable_bytes_max = 1 << 20});
     RunFor(absl::Seconds(10));
     EXPECT_TRUE(other->server().is_leader());
     EXPECT_EQ(other->server().raft_term(), term + 1);

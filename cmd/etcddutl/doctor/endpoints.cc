@@ -106,6 +106,16 @@ auto Knowledge(const Findings& findings) {
                     findings.bootstrap_id != 0);
 }
 
+// Members that wait for disk space have all their data, and come back by themselves.
+void AdviseSpaceFirst(server::ConditionList* conditions) {
+  for (v1::Condition& each : *conditions) {
+    if (!server::IsKind(each, kNoQuorum)) continue;
+    each.set_remedy(
+        "Do not fail over. Free disk space for the members that member_waits names, and then run "
+        "doctor again.");
+  }
+}
+
 Findings Combine(const std::vector<Findings>& all) {
   Findings report = *std::ranges::max_element(all, {}, Knowledge);
   server::ConditionList& conditions = *report.overview.mutable_conditions();
@@ -120,7 +130,7 @@ Findings Combine(const std::vector<Findings>& all) {
     if (other.endpoint == report.endpoint) continue;
     if (is_silent(other)) {
       for (const v1::Condition& each : other.overview.conditions()) {
-        if (is_silent(report)) {
+        if (is_silent(report) || other.waits_for_disk_space) {
           server::MergeCondition(each, &conditions);
         } else if (!is_silence_explained) {
           AddCondition(kEndpointUnreachable, 0, each.detail(), &conditions);
@@ -145,6 +155,7 @@ Findings Combine(const std::vector<Findings>& all) {
                     "failover, run doctor again with the endpoints of all members.");
   }
   server::MergeCutOffMembers(own_cluster, &report.overview);
+  if (std::ranges::any_of(all, &Findings::waits_for_disk_space)) AdviseSpaceFirst(&conditions);
   server::AddSteps(other_clusters, &report.overview);
   if (!conditions.empty()) server::Summarize(&report.overview);
   return report;

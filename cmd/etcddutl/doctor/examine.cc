@@ -138,6 +138,9 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
         absl::StrCat(options.endpoints.front(), ": ", absl::StripAsciiWhitespace(metrics.body)),
         &conditions);
     findings.note.clear();
+    // All releases say it in these words.
+    findings.waits_for_disk_space =
+        metrics.body.starts_with("this member waits for free disk space");
   } else if (ValueOf(page, "etcd_server_has_leader") == 0) {
     AddCondition(kNoLeader, findings.member_id, "", &conditions);
   } else if (const char* const expired = ExpiredCertificate(refusal)) {

@@ -28,6 +28,7 @@ struct Findings {
   uint64_t cluster_id = 0;
   uint64_t bootstrap_id = 0;
   uint64_t run_id = 0;
+  bool waits_for_disk_space = false;  // its process runs without a member
 };
 
 // InvalidArgument: the options are bad. A cluster that tells nothing is no error: its conditions

@@ -57,4 +57,8 @@ DiskGrants DivideDisk(uint64_t free_bytes, const DiskDemands& demands) {
   return grants;
 }
 
+bool FlushFits(uint64_t free_bytes, uint64_t memtables_bytes) {
+  return free_bytes >= memtables_bytes + kDiskBytesToStart;
+}
+
 }  // namespace etcdd::base

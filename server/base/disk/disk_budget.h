@@ -8,7 +8,7 @@
 // So a writer asks again as it goes on, and all grants shrink together. Restore tests stop first,
 // then puts, and the cleanup last, because it frees space.
 //
-// A pure function.
+// Pure functions.
 
 #include <cstdint>
 
@@ -62,5 +62,8 @@ struct DiskGrants {
 
 // `free_bytes` is UINT64_MAX if it is not known. Then every writer gets more than it can use.
 DiskGrants DivideDisk(uint64_t free_bytes, const DiskDemands& demands = {});
+
+// Whether a flush leaves the space for a start, even if its data does not compress.
+bool FlushFits(uint64_t free_bytes, uint64_t memtables_bytes);
 
 }  // namespace etcdd::base

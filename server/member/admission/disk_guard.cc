@@ -23,6 +23,7 @@ namespace {
 
 // About what a record takes beside its key and value. A compaction writes as much to delete it.
 constexpr uint64_t kDiskBytesPerRecord = 32;
+constexpr uint64_t kMegabyte = 1'000'000;
 constexpr absl::Duration kSlowdownShownFor = absl::Seconds(5);
 
 }  // namespace
@@ -49,20 +50,24 @@ DiskGuard::DiskGuard(Parts parts, const Options& options)
 void DiskGuard::OnTick() {
   NoteSlowdown();
   MeasureSpace();
-  if (throttle_has_overdraft_) {
-    // An overdraft is granted once, and only shrinks.
-    ETCDD_CHECK(parts_.raft->throttle().allowed_bytes() <= status_.overdraft_bytes);
-    status_.overdraft_bytes = parts_.raft->throttle().allowed_bytes();
-  }
+  consensus::Throttle& throttle = parts_.raft->throttle();
+  // An overdraft is granted once, and only shrinks.
+  status_.overdraft_bytes -= lent_bytes_ - std::min(lent_bytes_, throttle.allowed_bytes());
   MoveTo(NextDiskStatus(status_, Facts()));
-  if (is_full()) RefuseWaitingPuts();
+  if (RefusesWaitingPuts(status_.state, Facts())) RefuseWaitingPuts();
+  if (ShouldRestart(status_.state, Facts())) {
+    parts_.restart(absl::ResourceExhaustedError(
+        "the memtables are full, and their flush needs the space of the preallocated WAL: No space "
+        "left on device"));
+  }
 
   const DiskFacts facts = Facts();
-  SteerSnapshots(DecideSnapshot(status_.state, facts));
+  SteerSnapshots(DecideSnapshot(status_, facts));
   if (ShouldTransferLeadership(status_.state, facts)) TransferLeadership();
   if (DecideAlarm(status_, facts) == AlarmNeed::kNow) parts_.raise_alarm([] {});
   const uint64_t allowed = AllowedPutBytes(status_, facts);
-  throttle_has_overdraft_ = is_full() && allowed > 0;
+  lent_bytes_ = is_full() ? allowed : 0;
+  throttle.NarrowWindow(InFlightBytesMax(status_.state, facts.voters));
   parts_.raft->LimitPuts(parts_.state->backend()->PutBytesPerSecondMax(), allowed);
 }
 
@@ -71,7 +76,7 @@ bool DiskGuard::NeedsAlarm() const {
 }
 
 void DiskGuard::Refuse(absl::AnyInvocable<void(absl::Status)> done) {
-  ETCDD_CHECK(is_full());
+  ETCDD_CHECK(is_full() || parts_.state->alarms().Active(apply::kAlarmNoSpace));
   auto answer = [this, done = std::move(done)]() mutable {
     const bool has_alarm = parts_.state->alarms().Active(apply::kAlarmNoSpace);
     done(has_alarm ? base::ApiError(base::ErrorId::kNoSpace) : base::RetryElsewhere());
@@ -102,7 +107,7 @@ void DiskGuard::Report(base::Conditions* out) const {
 
 void DiskGuard::MeasureSpace() {
   const mvcc::Store& store = parts_.state->store();
-  const mvcc::Backend& backend = *parts_.state->backend();
+  mvcc::Backend& backend = *parts_.state->backend();
   const uint64_t record_bytes = kDiskBytesPerRecord * store.records();
   const uint64_t live_bytes = backend.SizeInUseBytes();
   // A delete writes each key, and the cleanup copies it. Keys may be compressed on the disk.
@@ -111,18 +116,22 @@ void DiskGuard::MeasureSpace() {
   least_data_bytes_ = std::min(least_data_bytes_, data);
   const wal::Preallocation wal = parts_.raft->wal_preallocation();
   const mvcc::MemtableUsage memtables = backend.Memtables();
-  space_ = {
-      .wal_free_bytes = parts_.wal_free_bytes ? parts_.wal_free_bytes() : UINT64_MAX,
-      .database_free_bytes = parts_.database_free_bytes ? parts_.database_free_bytes() : UINT64_MAX,
-      .demands = {.delete_bytes = 2 * key_bytes + record_bytes,
-                  .grown_bytes = data - least_data_bytes_,
-                  .live_bytes = live_bytes},
-      .wal_left_bytes = wal.left_bytes,
-      .wal_segment_bytes = wal.segment_bytes,
-      .memtables_bytes = memtables.all_bytes,
-      .active_memtable_bytes = memtables.active_bytes,
-      .active_memtable_bytes_max = memtables.active_bytes_max};
-  if (base::DivideDisk(space_.database_free_bytes, space_.demands).has_plenty) {
+  const bool shares_blocks = parts_.wal_shares_blocks && parts_.wal_shares_blocks();
+  // A flush that waits has a newer measurement than this member's.
+  const uint64_t database_free_bytes =
+      std::min(parts_.database_free_bytes ? parts_.database_free_bytes() : UINT64_MAX,
+               memtables.flush_awaits_space ? memtables.all_bytes : UINT64_MAX);
+  space_ = {.wal_free_bytes = parts_.wal_free_bytes ? parts_.wal_free_bytes() : UINT64_MAX,
+            .database_free_bytes = database_free_bytes,
+            .demands = {.delete_bytes = 2 * key_bytes + record_bytes,
+                        .grown_bytes = data - least_data_bytes_,
+                        .live_bytes = live_bytes},
+            .wal_left_bytes = shares_blocks ? 0 : wal.left_bytes,
+            .wal_segment_bytes = wal.segment_bytes,
+            .memtables_bytes = memtables.all_bytes,
+            .memtable_bytes_max = memtables.memtable_bytes_max,
+            .apply_awaits_space = memtables.flush_awaits_space && !backend.HasRoom()};
+  if (base::DivideDisk(database_free_bytes, space_.demands).has_plenty) {
     least_data_bytes_ = data;
   }
 }
@@ -156,10 +165,18 @@ DiskFacts DiskGuard::Facts() const {
 }
 
 std::string DiskGuard::DescribeDisk() const {
-  const bool is_wal = space_.wal_free_bytes < space_.database_free_bytes;
-  return absl::StrCat("the disk of the ", is_wal ? "WAL" : "data directory", " has ",
-                      base::ShortSize(is_wal ? space_.wal_free_bytes : space_.database_free_bytes),
-                      " free");
+  const LackingBytes lacking = FindLackingBytes(status_, space_);
+  const auto in_megabytes = [](uint64_t bytes) {
+    return absl::StrCat((bytes + kMegabyte - 1) / kMegabyte, " MB");
+  };
+  const bool is_wal = lacking.database == 0;
+  std::string text = absl::StrCat(
+      "the disk of the ", is_wal ? "WAL" : "data directory", " has ",
+      base::ShortSize(is_wal ? space_.wal_free_bytes : space_.database_free_bytes),
+      " free; free at least ", in_megabytes(is_wal ? lacking.wal : lacking.database), " on it");
+  if (is_wal || lacking.wal == 0) return text;
+  return absl::StrCat(text, ", and ", in_megabytes(lacking.wal),
+                      " on the WAL's if that is another");
 }
 
 // --- Decisions -----------------------------------------------------------------------------------

@@ -48,6 +48,7 @@ class DiskGuard {
     // As last measured. Null: there is always space.
     std::function<uint64_t()> wal_free_bytes;
     std::function<uint64_t()> database_free_bytes;
+    std::function<bool()> wal_shares_blocks;  // null: it never does
     std::function<void()> purge_files;
     std::function<void()> take_due_snapshot;
     // Both run their task when they have succeeded or failed.
@@ -55,6 +56,8 @@ class DiskGuard {
     std::function<void(base::Task)> raise_alarm;
     // Answers a proposal that never left the throttle.
     std::function<void(uint64_t id, absl::Status)> fail_unsent;
+    // Ends this run of the member, after the call has returned.
+    std::function<void(const absl::Status&)> restart;
   };
   struct Options {
     uint64_t member_id = 0;
@@ -67,13 +70,15 @@ class DiskGuard {
   bool awaits_space() const { return status_.state == DiskState::kAwaitsSpace; }
   // It cannot store the next put, and refuses puts.
   bool is_full() const { return status_.state == DiskState::kFull; }
-  // It has only its preallocated space, or not even that.
+  // It has only its allowance, or not even that.
   bool is_out_of_space() const { return status_.state >= DiskState::kOutOfSpace; }
+  // The memtables are full, so that it cannot apply even a delete.
+  bool stops_apply() const { return space_.apply_awaits_space; }
   // Whether this member is full, and the cluster cannot commit without it: the voters with space
   // are no quorum, or it leads and has failed to transfer the leadership.
   bool NeedsAlarm() const;
   // Gives `done` the error for a put that was never proposed: NOSPACE once the alarm is in force,
-  // or one that clients retry on another member. Requires: is_full.
+  // or one that clients retry on another member. Requires: is_full, or the alarm is in force.
   void Refuse(absl::AnyInvocable<void(absl::Status)> done);
   // How much garbage the database may have before stalled readers must let go of theirs.
   uint64_t pinned_bytes_max() const;
@@ -96,8 +101,8 @@ class DiskGuard {
   SpaceFacts space_;                        // as of the last tick
   uint64_t least_data_bytes_ = UINT64_MAX;  // since the disk last had plenty of space
   DiskStatus status_;
-  bool has_warned_ = false;  // in the log, since the disk last had space
-  bool throttle_has_overdraft_ = false;
+  bool has_warned_ = false;          // in the log, since the disk last had space
+  uint64_t lent_bytes_ = 0;          // of the overdraft, to the throttle at the last tick
   uint64_t required_snapshot_ = 0;   // a raft index
   absl::Duration next_transfer_at_;  // infinite while one is under way
   uint64_t tried_term_ = 0;  // the last one whose leadership it has tried to transfer in this state

@@ -1,6 +1,7 @@
 #include "server/member/admission/disk_plan.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "server/base/check.h"
 #include "server/health/facts.h"
@@ -10,9 +11,16 @@ namespace {
 
 // Free space that cannot take a put of this size is used up, also if none waits.
 constexpr uint64_t kCapacityBytesMin = 256 << 10;
-// These parts of a WAL file and of a memtable stay for deletes, compactions and the overdraft.
-constexpr uint64_t kKeptPartOfWalFile = 16;
-constexpr uint64_t kKeptPartOfMemtable = 4;
+// The first memtable may be full when the disk fills. The third stays for the overdraft, for
+// compactions and for deletes.
+constexpr uint64_t kMemtablesForPuts = 2;
+// The allowance leaves a quarter of the preallocated WAL, within these parts of a WAL file.
+constexpr uint64_t kKeptPartOfWalFileMin = 16;
+constexpr uint64_t kKeptPartOfWalFileMax = 4;
+// Each member's writes in flight, with one more put. All together must fit into each overdraft: at
+// least 12 MB where the WAL was preallocated in full, and 17 MiB where the member fills its disk.
+constexpr uint64_t kInFlightBytesOutOfSpace = 512 << 10;
+constexpr uint64_t kInFlightBytesAlmostFull = 4 << 20;
 // A small put takes several times its size in the WAL and in the memtable.
 constexpr uint64_t kStoredBytesPerPutByte = 4;
 // If the data has grown by more, the member has filled the disk itself. Then a flush of further
@@ -27,9 +35,30 @@ uint64_t LeastFreeBytes(const SpaceFacts& space) {
 
 // The bytes of puts that the free space can take between two snapshots.
 uint64_t FreePutBytes(const SpaceFacts& space) {
-  if (!FlushFits(space.database_free_bytes, space.memtables_bytes)) return 0;
+  if (!base::FlushFits(space.database_free_bytes, space.memtables_bytes)) return 0;
   return std::min(base::DivideDisk(space.database_free_bytes, space.demands).put_bytes,
                   base::DivideDisk(space.wal_free_bytes).put_bytes);
+}
+
+bool HasPlenty(const SpaceFacts& space) {
+  return base::DivideDisk(space.database_free_bytes, space.demands).has_plenty &&
+         base::FlushFits(space.database_free_bytes, space.memtables_bytes);
+}
+
+uint64_t WalBytesToKeep(const SpaceFacts& space) {
+  return std::clamp(space.wal_left_bytes / 4, space.wal_segment_bytes / kKeptPartOfWalFileMin,
+                    space.wal_segment_bytes / kKeptPartOfWalFileMax);
+}
+
+uint64_t NeededPutBytes(const DiskStatus& status, uint64_t next_put_bytes) {
+  return std::max({kCapacityBytesMin, next_put_bytes, status.refused_bytes});
+}
+
+// The least free space whose share takes so many bytes of puts.
+uint64_t FreeBytesFor(uint64_t put_bytes, const base::DiskDemands& demands) {
+  const auto sizes = std::views::iota(uint64_t{0}, uint64_t{1} << 50);
+  return *std::ranges::partition_point(
+      sizes, [&](uint64_t free) { return base::DivideDisk(free, demands).put_bytes < put_bytes; });
 }
 
 bool IsFreeSpaceLow(const DiskFacts& facts) {
@@ -41,33 +70,34 @@ bool IsFreeSpaceLow(const DiskFacts& facts) {
 DiskState NextDiskState(const DiskStatus& status, const DiskFacts& facts) {
   using enum DiskState;
   const uint64_t next = facts.log.next_put_bytes;
-  const uint64_t needed = std::max({kCapacityBytesMin, next, status.refused_bytes});
+  const uint64_t needed = NeededPutBytes(status, next);
   // A member that has warned needs a margin, or the next put would bring the warning back.
   const bool has_warned = status.state == kOutOfSpace || status.state == kFull;
   if (FreePutBytes(facts.space) >= (has_warned ? 2 * needed : needed)) return kHasSpace;
 
-  const uint64_t preallocated = PreallocatedPutBytes(facts.space);
-  if (status.state == kFull) return preallocated >= 2 * needed ? kOutOfSpace : kFull;
+  const uint64_t allowance = AllowanceBytes(status, facts.space);
+  if (status.state == kFull) return allowance >= 2 * needed ? kOutOfSpace : kFull;
   // Nobody waits for an exhausted disk while the others can take over.
   const bool is_exhausted = LeastFreeBytes(facts.space) < base::kDiskBytesToStart &&
                             facts.voters.is_known && facts.voters.others_are_quorum;
   const bool has_waited = facts.now - status.since >= kSpaceAwaited || is_exhausted;
-  if (preallocated < std::max<uint64_t>(next, 1)) {
+  if (allowance < std::max<uint64_t>(next, 1)) {
     return status.state == kAwaitsSpace && has_waited ? kFull : kAwaitsSpace;
   }
   const bool has_lasted = status.state == kOutOfSpace || (status.state == kShort && has_waited);
   return has_lasted ? kOutOfSpace : kShort;
 }
 
-bool UsesOverdraft(const DiskStatus& status, const DiskFacts& facts) {
+uint64_t UsableOverdraftBytes(const DiskStatus& status, const DiskFacts& facts) {
+  const uint64_t spare = Beyond(status.overdraft_bytes, status.overdraft_kept_bytes);
   // Only the log can tell another member that its put is refused.
-  if (facts.is_leader) return facts.has_alarm;
+  if (facts.is_leader) return facts.has_alarm ? spare : 0;
+  if (DecideAlarm(status, facts) != AlarmNeed::kNone) return status.overdraft_bytes;
   // A member that is not needed follows too, since a delete may come soon. But first the overview
-  // must show who else is full. Otherwise the cluster may commit new puts with this overdraft,
-  // and leave none of it for the alarm.
+  // must show who else is full. Otherwise the cluster may commit new puts with this overdraft.
   const bool knows_others = facts.now - status.since > kSpaceAwaited + facts.overview_interval;
-  return DecideAlarm(status, facts) != AlarmNeed::kNone ||
-         (knows_others && base::DivideDisk(LeastFreeBytes(facts.space)).follows_when_full);
+  return knows_others && base::DivideDisk(LeastFreeBytes(facts.space)).follows_when_full ? spare
+                                                                                         : 0;
 }
 
 }  // namespace
@@ -78,9 +108,16 @@ VoterFacts SummarizeVoters(const ClusterFacts& cluster, uint64_t own_id) {
   int count = 0;
   int storing = 0;
   int own_vote = 0;
+  int reachable = 0;
+  int out_of_space = 0;
+  int almost_full = 0;
   for (const MemberFacts& each : cluster.members) {
     if (each.is_learner) continue;
     ++count;
+    const bool is_out_of_space = each.disk_is_out_of_space || each.disk_is_full;
+    reachable += each.is_reachable ? 1 : 0;
+    out_of_space += is_out_of_space ? 1 : 0;
+    almost_full += is_out_of_space || each.disk_is_almost_full ? 1 : 0;
     if (each.id == own_id) {
       own_vote = 1;
     } else if (each.is_reachable && !each.disk_is_full) {
@@ -91,37 +128,36 @@ VoterFacts SummarizeVoters(const ClusterFacts& cluster, uint64_t own_id) {
   }
   voters.others_are_quorum = 2 * storing > count;
   voters.are_quorum_with_this = 2 * (storing + own_vote) > count;
+  const auto are_needed = [&](int some) { return some > 0 && 2 * (reachable - some) <= count; };
+  voters.needs_almost_full_disk = count > 1 && are_needed(almost_full);
+  voters.needs_disk_out_of_space = are_needed(out_of_space);
   return voters;
 }
 
-bool FlushFits(uint64_t database_free_bytes, uint64_t memtables_bytes) {
-  return Beyond(database_free_bytes, memtables_bytes) >= base::kDiskBytesToStart;
-}
-
-bool FlushMayFit(uint64_t database_free_bytes, uint64_t memtables_bytes) {
-  return FlushFits(database_free_bytes, memtables_bytes) ||
-         base::DivideDisk(database_free_bytes).put_bytes >= kCapacityBytesMin;
-}
-
-uint64_t PreallocatedPutBytes(const SpaceFacts& space) {
-  const uint64_t wal = Beyond(space.wal_left_bytes, space.wal_segment_bytes / kKeptPartOfWalFile);
-  const uint64_t memtable =
-      Beyond(space.active_memtable_bytes_max,
-             space.active_memtable_bytes + space.active_memtable_bytes_max / kKeptPartOfMemtable);
-  return std::min(std::min(wal, memtable) / kStoredBytesPerPutByte,
-                  Beyond(kGrownBytesMax, space.demands.grown_bytes));
+uint64_t AllowanceBytes(const DiskStatus& status, const SpaceFacts& space) {
+  // Either disk may have space, if the WAL has one of its own.
+  const uint64_t wal = base::DivideDisk(space.wal_free_bytes).has_plenty
+                           ? UINT64_MAX
+                           : Beyond(space.wal_left_bytes, status.wal_kept_bytes);
+  if (HasPlenty(space)) return wal;
+  return std::min({wal, Beyond(kMemtablesForPuts * space.memtable_bytes_max, space.memtables_bytes),
+                   Beyond(kGrownBytesMax, space.demands.grown_bytes)});
 }
 
 DiskStatus NextDiskStatus(const DiskStatus& status, const DiskFacts& facts) {
   using enum DiskState;
   DiskStatus next = status;
   if (facts.now - status.since > kRefusalRemembered) next.refused_bytes = 0;
+  if (status.state == kHasSpace) next.wal_kept_bytes = WalBytesToKeep(facts.space);
   const DiskState state = NextDiskState(next, facts);
   if (state != status.state) {
-    next = {state, facts.now};
+    next = {.state = state, .since = facts.now, .wal_kept_bytes = next.wal_kept_bytes};
     if (state == kFull) {
       next.refused_bytes = facts.log.next_put_bytes;
-      next.overdraft_bytes = base::DivideDisk(LeastFreeBytes(facts.space)).overdraft_bytes;
+      const uint64_t of_free = base::DivideDisk(LeastFreeBytes(facts.space)).overdraft_bytes;
+      // The last quarter of the WAL stays for the alarm and the deletes.
+      next.overdraft_bytes = std::max(of_free, facts.space.wal_left_bytes / 4 * 3);
+      next.overdraft_kept_bytes = next.overdraft_bytes - of_free;
     }
   }
   // A member refuses puts only after one has had to wait, and only a full one has an overdraft.
@@ -129,52 +165,84 @@ DiskStatus NextDiskStatus(const DiskStatus& status, const DiskFacts& facts) {
   ETCDD_CHECK(state == kFull || next.refused_bytes + next.overdraft_bytes == 0);
   // A member that says that it stores puts can store the next one.
   const uint64_t capacity =
-      state == kHasSpace ? FreePutBytes(facts.space) : PreallocatedPutBytes(facts.space);
+      state == kHasSpace ? FreePutBytes(facts.space) : AllowanceBytes(next, facts.space);
   ETCDD_CHECK(state >= kAwaitsSpace || capacity >= facts.log.next_put_bytes);
   return next;
 }
 
 uint64_t AllowedPutBytes(const DiskStatus& status, const DiskFacts& facts) {
   if (status.state == DiskState::kAwaitsSpace) return 0;
-  if (status.state == DiskState::kFull) {
-    return UsesOverdraft(status, facts) ? status.overdraft_bytes : 0;
-  }
+  if (status.state == DiskState::kFull) return UsableOverdraftBytes(status, facts);
   // Earlier entries hold their part of the free space until a snapshot, and their part of the
-  // memtable until they are applied.
+  // allowance until they are applied.
   const RaftLogFacts& log = facts.log;
   const bool has_space = status.state == DiskState::kHasSpace;
-  const uint64_t allowed = has_space
-                               ? Beyond(FreePutBytes(facts.space), log.bytes_after_snapshot)
-                               : Beyond(PreallocatedPutBytes(facts.space), log.bytes_after_applied);
-  const bool will_grow =
-      has_space ? log.snapshot_index < log.applied_index : log.applied_index < log.committed_index;
+  const uint64_t of_free = has_space ? FreePutBytes(facts.space) : 0;
+  // A little free space must not take fewer puts than none.
+  const uint64_t allowance =
+      has_space && HasPlenty(facts.space) ? 0 : AllowanceBytes(status, facts.space);
+  const uint64_t allowed =
+      std::max(Beyond(of_free, log.bytes_after_snapshot),
+               Beyond(allowance / kStoredBytesPerPutByte, log.bytes_after_applied));
+  const bool will_grow = has_space && allowance < log.next_put_bytes
+                             ? log.snapshot_index < log.applied_index
+                             : log.applied_index < log.committed_index;
   // A leader waits until its log is committed. A follower's entries may need the next one for that.
   const bool awaits_commit = facts.is_leader && log.applied_index < log.last_index;
   const uint64_t granted =
       will_grow || awaits_commit ? allowed : std::max(allowed, log.next_put_bytes);
   // Only a full member gets more than its space can take.
-  ETCDD_CHECK(granted <= (has_space ? FreePutBytes : PreallocatedPutBytes)(facts.space));
+  ETCDD_CHECK(granted <= std::max(of_free, allowance));
   return granted;
 }
 
-SnapshotNeed DecideSnapshot(DiskState state, const DiskFacts& facts) {
+uint64_t InFlightBytesMax(DiskState state, const VoterFacts& voters) {
+  // The others' disks may have filled with this one, which the overview shows only seconds later.
+  if (state != DiskState::kHasSpace || voters.needs_disk_out_of_space) {
+    return kInFlightBytesOutOfSpace;
+  }
+  return voters.needs_almost_full_disk ? kInFlightBytesAlmostFull : UINT64_MAX;
+}
+
+bool RefusesWaitingPuts(DiskState state, const DiskFacts& facts) {
+  // Apply would refuse them too, but their entries would use up the overdrafts.
+  return state == DiskState::kFull ||
+         (facts.has_alarm && InFlightBytesMax(state, facts.voters) != UINT64_MAX);
+}
+
+// A start on a disk with so little space preallocates far less, so it is not repeated.
+bool ShouldRestart(DiskState state, const DiskFacts& facts) {
+  const SpaceFacts& space = facts.space;
+  return space.apply_awaits_space && facts.is_leader && state == DiskState::kFull &&
+         !ShouldTransferLeadership(state, facts) &&
+         !base::DivideDisk(space.wal_free_bytes).keeps_old_wal &&
+         space.wal_left_bytes > space.wal_segment_bytes / 2;
+}
+
+LackingBytes FindLackingBytes(const DiskStatus& status, const SpaceFacts& space) {
+  // Twice the margin that ends the state, since the next WAL file takes its share.
+  const uint64_t put_bytes = 4 * NeededPutBytes(status, 0);
+  // The figure must still hold when the allowance is used up.
+  base::DiskDemands demands = space.demands;
+  demands.grown_bytes = std::max(demands.grown_bytes, kGrownBytesMax);
+  const uint64_t for_database = space.memtables_bytes + FreeBytesFor(put_bytes, demands);
+  return {.database = Beyond(for_database, space.database_free_bytes),
+          .wal = Beyond(FreeBytesFor(put_bytes, {}), space.wal_free_bytes)};
+}
+
+SnapshotNeed DecideSnapshot(const DiskStatus& status, const DiskFacts& facts) {
   const SpaceFacts& space = facts.space;
   const RaftLogFacts& log = facts.log;
-  if (!FlushFits(space.database_free_bytes, space.memtables_bytes)) {
-    // Only a flush empties the memtable, so without one the member would refuse puts for good. If
-    // it fails, the member starts again, and that frees the WAL's preallocated space.
-    const bool is_last_chance = state >= DiskState::kAwaitsSpace &&
-                                log.applied_index > log.snapshot_index &&
-                                FlushMayFit(space.database_free_bytes, space.memtables_bytes);
-    return is_last_chance ? SnapshotNeed::kNow : SnapshotNeed::kPostpone;
+  if (!base::FlushFits(space.database_free_bytes, space.memtables_bytes)) {
+    return SnapshotNeed::kPostpone;
   }
   if (log.applied_index <= log.snapshot_index) return SnapshotNeed::kAsUsual;
-  const bool helps =
-      state == DiskState::kHasSpace
-          ? IsFreeSpaceLow(facts)
-          : log.bytes_after_snapshot > std::max(kCapacityBytesMin, PreallocatedPutBytes(space)) &&
-                std::min(log.bytes_after_snapshot, space.memtables_bytes) <
-                    base::DivideDisk(space.database_free_bytes).copy_bytes;
+  const uint64_t allowed = AllowanceBytes(status, space) / kStoredBytesPerPutByte;
+  const bool helps = status.state == DiskState::kHasSpace
+                         ? IsFreeSpaceLow(facts)
+                         : log.bytes_after_snapshot > std::max(kCapacityBytesMin, allowed) &&
+                               std::min(log.bytes_after_snapshot, space.memtables_bytes) <
+                                   base::DivideDisk(space.database_free_bytes).copy_bytes;
   return helps ? SnapshotNeed::kNow : SnapshotNeed::kAsUsual;
 }
 
@@ -198,7 +266,7 @@ AlarmNeed DecideAlarm(const DiskStatus& status, const DiskFacts& facts) {
   if (facts.is_leader) return AlarmNeed::kNow;
   const RaftLogFacts& log = facts.log;
   const bool reaches_alarm =
-      !log.applies_backlog &&
+      (!log.applies_backlog || facts.space.apply_awaits_space) &&
       (log.next_put_bytes == 0 ||
        (log.waiting_bytes < status.overdraft_bytes && !facts.voters.shows_this_behind));
   return reaches_alarm ? AlarmNeed::kNow : AlarmNeed::kLater;

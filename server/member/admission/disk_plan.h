@@ -5,8 +5,11 @@
 //
 // Puts have two sources of space. The first is their share of the free space (disk_budget.h). It
 // limits the bytes that enter the log after the last raft snapshot, since they may not be in the
-// database's files yet. The second is preallocated: the rest of the WAL's files and of the
-// memtable. No other program can take that, but it is renewed only with free space.
+// database's files yet. The second is the allowance: the rest of the WAL's preallocated files, and
+// a second memtable. No other program can take that, but it is renewed only with free space.
+//
+// The alarm and the deletes come after the leader's uncommitted puts in the log. So a full member
+// keeps an overdraft for those puts, and all members have fewer in flight when disks are short.
 //
 // Plain values and pure functions.
 
@@ -27,7 +30,7 @@ inline constexpr absl::Duration kRefusalRemembered = absl::Minutes(1);
 // From best to worst. A member stores puts in the first three.
 enum class DiskState : uint8_t {
   kHasSpace,     // the next put fits into the free space
-  kShort,        // it fits only into the preallocated space
+  kShort,        // it fits only into the allowance
   kOutOfSpace,   // that has lasted, so the member warns and gives up the leadership
   kAwaitsSpace,  // it fits into neither, and waits
   kFull,         // that has lasted, so the member refuses puts
@@ -36,9 +39,12 @@ enum class DiskState : uint8_t {
 struct DiskStatus {
   DiskState state = DiskState::kHasSpace;
   absl::Duration since = absl::ZeroDuration();  // in this state
-  // These two are 0 unless the state is kFull.
-  uint64_t refused_bytes = 0;    // of the put that did not fit
-  uint64_t overdraft_bytes = 0;  // what is left of that grant
+  // Of the preallocated WAL, for the overdraft. It follows the facts while the state is kHasSpace.
+  uint64_t wal_kept_bytes = 0;
+  // These three are 0 unless the state is kFull.
+  uint64_t refused_bytes = 0;         // of the put that did not fit
+  uint64_t overdraft_bytes = 0;       // what is left of that grant
+  uint64_t overdraft_kept_bytes = 0;  // its last part is only for a follower that is needed
 };
 
 struct SpaceFacts {
@@ -50,8 +56,8 @@ struct SpaceFacts {
   uint64_t wal_segment_bytes = 0;
   // As in mvcc::MemtableUsage.
   uint64_t memtables_bytes = 0;
-  uint64_t active_memtable_bytes = 0;
-  uint64_t active_memtable_bytes_max = 0;
+  uint64_t memtable_bytes_max = 0;
+  bool apply_awaits_space = false;  // all memtables are full, and their flush does not fit
 };
 
 struct RaftLogFacts {
@@ -74,6 +80,9 @@ struct VoterFacts {
   bool are_quorum_with_this = false;  // the same, with it
   bool has_voter_with_space = false;  // another one that could lead, and is not out of space
   bool shows_this_behind = false;
+  // Whether the reachable voters are no quorum without those whose disks are in that condition.
+  bool needs_almost_full_disk = false;
+  bool needs_disk_out_of_space = false;
 };
 
 struct DiskFacts {
@@ -92,12 +101,8 @@ VoterFacts SummarizeVoters(const ClusterFacts& cluster, uint64_t own_id);
 
 // --- Space ---
 
-// Whether a flush leaves the space for a start. A flush that fills the disk stops the member.
-bool FlushFits(uint64_t database_free_bytes, uint64_t memtables_bytes);
-// Whether it has a chance: some MiB are free, and the data may compress.
-bool FlushMayFit(uint64_t database_free_bytes, uint64_t memtables_bytes);
-// The bytes of puts that the preallocated space can take now.
-uint64_t PreallocatedPutBytes(const SpaceFacts& space);
+// What is left of the allowance.
+uint64_t AllowanceBytes(const DiskStatus& status, const SpaceFacts& space);
 
 DiskStatus NextDiskStatus(const DiskStatus& status, const DiskFacts& facts);
 
@@ -107,6 +112,21 @@ DiskStatus NextDiskStatus(const DiskStatus& status, const DiskFacts& facts);
 // its overdraft.
 uint64_t AllowedPutBytes(const DiskStatus& status, const DiskFacts& facts);
 
+// The limit for this member's own writes in flight; UINT64_MAX: none.
+uint64_t InFlightBytesMax(DiskState state, const VoterFacts& voters);
+// Whether this member's puts that have not reached raft yet get an error.
+bool RefusesWaitingPuts(DiskState state, const DiskFacts& facts);
+// Whether the cluster can take a delete only after this member's restart, which frees the
+// preallocated WAL for the flush. Other programs may take that space, so no follower restarts.
+bool ShouldRestart(DiskState state, const DiskFacts& facts);
+
+// What an operator must free on each disk, so that the member takes puts and goes on doing so.
+struct LackingBytes {
+  uint64_t database = 0;
+  uint64_t wal = 0;
+};
+LackingBytes FindLackingBytes(const DiskStatus& status, const SpaceFacts& space);
+
 // --- Raft snapshots ---
 
 enum class SnapshotNeed : uint8_t {
@@ -114,7 +134,7 @@ enum class SnapshotNeed : uint8_t {
   kAsUsual,
   kNow,  // it lets more puts in, or frees a WAL file
 };
-SnapshotNeed DecideSnapshot(DiskState state, const DiskFacts& facts);
+SnapshotNeed DecideSnapshot(const DiskStatus& status, const DiskFacts& facts);
 
 // --- Leadership ---
 

@@ -133,7 +133,10 @@ bool ApplyLoop::MayBeginBatch() {
 }
 
 absl::Duration ApplyLoop::StorageWait() const {
-  return std::max(HeldByStorage(), parts_.state->backend()->DiskWait());
+  const mvcc::Backend& backend = *parts_.state->backend();
+  // A disk without space for a flush is full, not stalled.
+  if (backend.Memtables().flush_awaits_space) return backend.DiskWait();
+  return std::max(HeldByStorage(), backend.DiskWait());
 }
 
 absl::Duration ApplyLoop::HeldByStorage() const {

@@ -10,7 +10,7 @@ namespace etcdd::server {
 ServingFacts Serving::Facts() const {
   ServingFacts facts = parts_.facts();
   facts.is_ready &= !is_preparing_;
-  facts.is_stuck =
+  facts.is_stuck |=
       parts_.applied_index() == applied_index_ &&
       parts_.clock->Monotonic() - behind_since_ >= kPauseTimeoutsMax * election_timeout_;
   return facts;

@@ -24,7 +24,7 @@ class Serving {
   struct Parts {
     const base::Clock* clock = nullptr;
     const MemberCore* member = nullptr;
-    // All but `is_stuck`, which this class measures.
+    // This class adds `is_stuck` for a member that does not follow the leader.
     std::function<ServingFacts()> facts;
     std::function<uint64_t()> applied_index;
     // As the leader last reported; 0: unknown.

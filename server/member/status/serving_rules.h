@@ -38,7 +38,8 @@ struct ServingFacts {
   bool is_leader = false;
   bool is_standby = false;
   bool is_corrupt = false;  // only a standby can be
-  // For a while it has applied nothing, although its leader has applied more.
+  // For a while it has applied nothing, although its leader has applied more. Or its memtables
+  // are full, and their flush does not fit.
   bool is_stuck = false;
   bool waits_for_wal = false;  // it cannot apply committed entries until its WAL has them
   std::optional<std::string> disk_stall = std::nullopt;  // what is stalled, as a sentence

@@ -22,7 +22,7 @@ from case import ProcessesTest
 
 PATIENCE = member.PATIENCE_SECONDS
 PROBED = """capget fadvise64 fallocate fchmod fchown fgetxattr fsetxattr fstatfs getpriority
-    getrusage linkat readahead setpriority signalfd4 statfs sync_file_range""".split()
+    getrusage ioctl linkat readahead setpriority signalfd4 statfs sync_file_range""".split()
 FORBIDDEN = "a seccomp filter forbids optional system calls; running without them"
 OFD_LOCK = f"fcntl:1={fcntl.F_OFD_SETLK}"
 THREAD_NAME = "prctl:0=15"

@@ -28,8 +28,9 @@ _CLONE_NEWNS = 0x20000
 
 
 @functools.cache
-def _enter_own_mounts() -> bool:
-    """Otherwise another test's new namespace copies a mount, and keeps it alive after a cut."""
+def enter_own_mounts() -> bool:
+    """Otherwise another test's new namespace copies a mount, and keeps it alive after a cut.
+    It holds for this thread, and for those that it starts later."""
     if ctypes.CDLL(None).unshare(_CLONE_NEWNS) != 0:
         return False
     subprocess.run(["mount", "--make-rprivate", "/"], check=True)
@@ -42,7 +43,7 @@ class LoopDisk:
 
     def __init__(self, test: unittest.TestCase, size: int, kind: str = "ext4",
                  speed: slow_device.Speed | None = None) -> None:
-        if not os.path.exists("/dev/loop-control") or not _enter_own_mounts():
+        if not os.path.exists("/dev/loop-control") or not enter_own_mounts():
             test.skipTest("needs root and loop devices")
         if speed and not os.path.exists("/dev/fuse"):
             test.skipTest("needs FUSE")

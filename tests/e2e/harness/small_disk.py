@@ -1,6 +1,5 @@
 """File systems of their own for data directories, which tests fill up. They need root."""
 
-import contextlib
 import errno
 import os
 import shutil
@@ -23,20 +22,36 @@ def unmount(directory):
 def fill(directory, free_kib):
     """Takes all room but so much. Removing the file that is returned gives it back."""
     ballast = os.path.join(directory, "ballast")
-    with open(ballast, "wb") as file:
+    with open(ballast, "wb"):
+        grow(ballast, free_kib)
+    return ballast
+
+
+def grow(ballast, free_kib=0):
+    """Lets the file from `fill` take the space that has become free since."""
+    with open(ballast, "ab") as file:
+        # ext4 and XFS refuse a part of what they show as free, and somebody may be quicker.
+        step = 1 << 40
         while True:
-            disk = os.statvfs(directory)
+            disk = os.statvfs(ballast)
+            step = min(step, disk.f_bavail * disk.f_bsize - (free_kib << 10))
+            if step < disk.f_bsize:
+                return
             try:
-                os.posix_fallocate(file.fileno(), 0,
-                                   max(disk.f_bavail * disk.f_bsize - (free_kib << 10), 1))
-                return ballast
-            except OSError as error:  # somebody was quicker
+                os.posix_fallocate(file.fileno(), file.seek(0, os.SEEK_END), step)
+            except OSError as error:
                 if error.errno != errno.ENOSPC:
                     raise
+                step //= 2
 
 
-def grow(ballast):
-    """Lets the file from `fill` take the space that has become free since."""
-    with open(ballast, "ab") as file, contextlib.suppress(OSError):
-        disk = os.statvfs(ballast)
-        os.posix_fallocate(file.fileno(), file.tell(), disk.f_bavail * disk.f_bsize)
+def use_up_inodes(directory):
+    """Makes empty files until that fails. A full XFS still has room for a few."""
+    for number in range(100_000):
+        try:
+            os.close(os.open(os.path.join(directory, f"empty-{number}"), os.O_CREAT))
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
+            return
+    raise AssertionError(f"{directory} is not full")

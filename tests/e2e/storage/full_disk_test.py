@@ -2,7 +2,6 @@
 the member goes on once there is space."""
 
 import concurrent.futures
-import contextlib
 import os
 import subprocess
 import unittest
@@ -19,6 +18,7 @@ from doctor_case import DoctorCase, SideBySide, names
 WAITS = "this member waits for free disk space"
 FULL = "the disk is full; this member refuses puts until it has free space"
 GOES_ON = "the disk is full; this member goes on in its preallocated WAL"
+NO_SPACE = "database space exceeded"
 SMALL_MEMTABLE = f"--memory-limit-bytes={128 << 20}"  # of 2 MiB
 IN_USER_NAMESPACE = ["setpriv", "--reuid=54321", "--regid=54321", "--clear-groups",
                      "unshare", "--map-root-user"]
@@ -35,11 +35,11 @@ class FullDiskTest(DoctorCase):
     def enlarge(self, directory):
         subprocess.run(["mount", "-o", "remount,size=2g", directory], check=True)
 
-    def put_until_refused(self, client, value_bytes, key_bytes=8):
+    def put_until_refused(self, client, value_bytes, key_bytes=8, error=NO_SPACE):
         """Returns the number of acknowledged puts, all to new keys."""
         def write(_):
             count, value = 0, os.urandom(value_bytes)
-            with self.assertRaisesRegex(grpc.RpcError, "database space exceeded"):
+            with self.assertRaisesRegex(grpc.RpcError, error):
                 while True:
                     client.put(b"k" + os.urandom(key_bytes), value)
                     count += 1
@@ -54,11 +54,15 @@ class FullDiskTest(DoctorCase):
         m = self.member()
         self.mount(m.data_dir, 250)
         client = self.client(m.start())
-        taken = self.put_until_refused(client, 1 << 20)
-        self.assertGreater(taken, 90)
-        self.assertEqual(self.count(client), taken)
-        self.report_where(lambda report: names(report)[:2] == ["disk_full", "nospace_alarm"], m)
-        self.assertIn("etcdd_disk_full 1\n", http_pages.fetch(m.port, "/metrics")[-1])
+        taken = []
+
+        # A slow snapshot may free WAL files after the first refusal.
+        def is_full():
+            taken.append(self.put_until_refused(client, 1 << 20))
+            return (names(self.doctor(m))[:2] == ["disk_full", "nospace_alarm"] and sum(taken) > 90
+                    and "etcdd_disk_full 1\n" in http_pages.fetch(m.port, "/metrics")[-1])
+        self.until("the full disk", is_full)
+        self.assertEqual(self.count(client), sum(taken))
         client.compact(client.delete(b"k", range_end=b"l").header.revision)
         self.until("a put", lambda: client.put(b"k", b"v"))
         self.assertEqual(m.errors(), [])
@@ -80,8 +84,9 @@ class FullDiskTest(DoctorCase):
         client = clients[0]
 
         def is_alarm_raised():
-            with contextlib.suppress(AssertionError):  # a put times out if the leader changes
-                self.put_until_refused(self.client(self.leader_of(cluster)), 1 << 20)
+            # A leader that is full before the others sends its clients away.
+            self.put_until_refused(self.client(self.leader_of(cluster)), 1 << 20,
+                                   error=NO_SPACE + "|StatusCode.(UNAVAILABLE|DEADLINE_EXCEEDED)")
             return client.alarm().alarms
         self.clients = dict(zip(cluster.members, clients))
         self.until("the alarm", is_alarm_raised)
@@ -186,6 +191,21 @@ class FullDiskTest(DoctorCase):
         m.wait_for_log(m.ready)
         self.client(m).put(b"k", b"v")
 
+    def test_doctor_advises_no_failover_while_the_quorum_waits_for_space(self):
+        cluster = self.cluster(3)
+        for m in cluster.members[1:]:
+            m.args += ["--wal-dir", os.path.join(m.scratch, "wal")]
+            self.mount(m.data_dir, 8)
+        for m in cluster.start().members[1:]:
+            m.terminate()
+            small_disk.fill(m.data_dir, 0)
+            m.launch().wait_for_log(WAITS)
+        report = self.report_where(
+            lambda report: {"no_quorum", "member_waits"} <= set(names(report)), cluster.members)
+        remedies = {each["name"]: each["remedy"] for each in report["conditions"]}
+        self.assertTrue(remedies["no_quorum"].startswith("Do not fail over."), report)
+        self.assertNotIn("etcddutl failover", str(remedies))
+
     def test_a_delete_and_a_compaction_that_overfill_the_memtable_wait_for_space(self):
         m = self.member(SMALL_MEMTABLE)
         self.mount(m.data_dir, 200)
@@ -199,7 +219,13 @@ class FullDiskTest(DoctorCase):
         self.until("the warning", lambda: small_disk.grow(ballast) or GOES_ON in m.messages())
         revision = client.delete(b"x", range_end=b"y").header.revision
         compaction = client.Compact.future(api.CompactionRequest(revision=revision, physical=True))
-        m.wait_for_log(FULL)
+
+        def is_compacted():
+            try:
+                return not client.get(b"h0", revision=revision - 1)
+            except grpc.RpcError as error:
+                return "compacted" in error.details()
+        self.until("the compaction's entry", is_compacted)
         self.assertEqual(client.delete(b"h0").deleted, 1)
         self.assertEqual(client.get(b"h", range_end=b"y", count_only=True).count, 127)
         self.assertFalse(compaction.done())
@@ -221,29 +247,41 @@ class FullDiskTest(DoctorCase):
         self.until("a put", lambda: client.put(b"k", b"v"))
         self.assertEqual(m.errors(), [])
 
-    def test_a_member_comes_back_after_a_failed_flush(self):
+    def overfill_memtables(self, m, free_kib):
+        """Returns the ballast, and a delete that waits. Deletes are never refused."""
+        client = self.client(m)
+        keys = [b"x%d" % n + os.urandom(1 << 20) for n in range(10)]
+        for key in keys:
+            self.until("a put", lambda key=key: client.put(key, b""))
+        client.Defragment(api.message("DefragmentRequest")())  # no flush is under way then
+        ballast = small_disk.fill(m.data_dir, free_kib)
+        return ballast, [client.DeleteRange.future(api.DeleteRangeRequest(key=key)) for key in keys]
+
+    def test_a_member_with_full_memtables_begins_no_flush_that_does_not_fit(self):
         m = self.member("--snapshot-count=30", SMALL_MEMTABLE)
         m.args += ["--wal-dir", os.path.join(m.scratch, "wal")]
         self.mount(m.data_dir, 300)
         client = self.client(m.start())
-        noise = os.urandom(1 << 20)
-        for number, free_kib in enumerate([0, 12, 1100]):
-            for part in range(2):
-                self.until("a put", lambda: client.put(b"k%d%d" % (number, part),
-                                                       os.urandom(1 << 20)))
-            keys = [b"x%d" % n + noise for n in range(10)]
-            for key in keys:
-                client.put(key, b"")
-            client.Defragment(api.message("DefragmentRequest")())  # no flush is under way then
-            waits = m.messages().count(WAITS)
-            ballast = small_disk.fill(m.data_dir, free_kib)
-            # A delete is never refused, and these keys overfill all memtables.
-            self.until("the wait", lambda: m.messages().count(WAITS) > waits or
-                       not client.delete(keys.pop() if keys else b"x"))
+        for free_kib in [0, 12, 1100]:
+            refusals = m.messages().count(FULL)
+            ballast, deletes = self.overfill_memtables(m, free_kib)
+            self.until("the refusal", lambda refusals=refusals: m.messages().count(FULL) > refusals)
             os.remove(ballast)
-            self.until("all keys", lambda: self.count(client) == 2 * number + 2)
+            for each in deletes:
+                each.exception()
+            self.until("a delete", lambda: client.delete(b"x", range_end=b"y"))
             self.clients = {m: client}
             self.truncate_log(m)
+        self.assertEqual(m.errors(), [])
+
+    def test_a_member_with_full_memtables_restarts_to_use_the_space_of_its_wal(self):
+        m = self.member(SMALL_MEMTABLE)
+        self.mount(m.data_dir, 600)
+        client = self.client(m.start())
+        _, _deletes = self.overfill_memtables(m, 0)
+        self.assertIn("memtables are full", m.wait_for_log(WAITS)["error"])
+        self.until("a delete", lambda: client.delete(b"x", range_end=b"y"))
+        self.assertEqual(m.messages().count(WAITS), 1)
 
     def test_the_cluster_writes_until_its_quorum_is_full(self):
         cluster = self.cluster(3)

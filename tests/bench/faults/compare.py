@@ -28,7 +28,7 @@ import isolated            # noqa: E402
 import kube                # noqa: E402
 import kubernetes_clients  # noqa: E402
 import patroni_client      # noqa: E402
-from rows import ACCIDENTS, KUBERNETES_ROWS, ROWS  # noqa: E402
+from rows import ACCIDENTS, KUBERNETES_ROWS, PROXY_ROWS, ROWS  # noqa: E402
 
 # A start takes the most CPU, so the starts are spread over the length of a run.
 RUN_SECONDS = 36
@@ -80,9 +80,14 @@ def parse_options():
                              "(default: etcd 3.7 and the release build)")
     parser.add_argument("--accidents", type=selected_rows,
                         help="for example kill,partition*,full-disk/leader "
-                             "(default: all; with --kubernetes, six rows)")
-    parser.add_argument("--kubernetes", action="store_true",
-                        help="the clients are real API servers and controller managers")
+                             "(default: all; with --kubernetes, six rows; with --proxy, eight)")
+    clients = parser.add_mutually_exclusive_group()
+    clients.add_argument("--kubernetes", action="store_true",
+                         help="the clients are real API servers and controller managers")
+    clients.add_argument("--proxy", action="store_true",
+                         help="the clients are behind each server's own grpc-proxy")
+    clients.add_argument("--default-patroni", action="store_true",
+                         help="Patroni has its default ttl, loop_wait and retry_timeout")
     parser.add_argument("--seeds", type=seeds, default="1,2,3",
                         help="each row runs once with each (default: 1,2,3)")
     parser.add_argument("--at-once", type=int, help="clusters (default: 8; with --kubernetes, 2)")
@@ -95,9 +100,15 @@ def parse_options():
     options = parser.parse_args()
     if options.kubernetes:
         options.results /= "kubernetes"
+        options.accidents = options.accidents or KUBERNETES_ROWS
+    if options.proxy:
+        options.results /= "proxy"
+        options.accidents = options.accidents or PROXY_ROWS
+    if options.default_patroni:
+        options.results /= "default-patroni"
     if options.at_once is None:
         options.at_once = 2 if options.kubernetes else 8
-    options.accidents = options.accidents or (KUBERNETES_ROWS if options.kubernetes else list(ROWS))
+    options.accidents = options.accidents or list(ROWS)
     if options.at_once < 1:
         parser.error("--at-once must be at least 1")
     return options
@@ -108,10 +119,13 @@ def prepare_clients(options, scratch):
     if options.kubernetes:
         return {"mode": "measure_kubernetes",
                 "kubernetes": {name: kube.program(name) for name in kubernetes_clients.PROGRAMS}}
+    if options.proxy:
+        return {"mode": "measure_proxy", "clients": isolated.build("clients")}
     os.chmod(scratch, 0o755)  # for the user postgres
     patroni_client.make_template(f"{scratch}/postgres")
     return {"mode": "measure", "clients": isolated.build("clients"),
-            "balancer": isolated.build("balancer"), "template": f"{scratch}/postgres"}
+            "balancer": isolated.build("balancer"), "template": f"{scratch}/postgres",
+            "patroni_timing": "default" if options.default_patroni else "short"}
 
 
 def run_missing(servers, options, scratch):

@@ -9,10 +9,12 @@ from scene import until
 
 
 class GoClients:
-    def __init__(self, scene, journal, plan, program, quiet_watches):
+    def __init__(self, scene, journal, plan, program, quiet_watches, proxies=None):
         self._journal = journal
-        options = {"seed": plan.seed, "deadlines": plan.deadlines, "quiet_watches": quiet_watches}
-        self._process = scene.spawn([program, json.dumps(options), *scene.endpoints],
+        options = {"seed": plan.seed, "deadlines": plan.deadlines, "quiet_watches": quiet_watches,
+                   "proxied": bool(proxies)}
+        endpoints = [proxies.one, *proxies.go] if proxies else scene.endpoints
+        self._process = scene.spawn([program, json.dumps(options), *endpoints],
                                     bufsize=1, text=True,
                                     env={**os.environ, "GOMAXPROCS": "1"},
                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE)

@@ -18,9 +18,10 @@ import member
 import plan
 from accident import LEADER
 from go_clients import GoClients
+from grpc_proxies import GrpcProxies
 from journal import WATCHED_PREFIX, Journal
 from patroni_client import PatroniClient
-from python_clients import ApisixStarts, GatewayClients, GrpcClients
+from python_clients import ApisixStarts, GatewayClients, GrpcClients, ProxiedGrpcClients
 from rows import ROWS
 from scene import Scene, eventually, require, until
 from stored import Stored
@@ -28,6 +29,8 @@ from stored import Stored
 WARM_UP_SECONDS = 2
 # Longer than kubeadm's interval between progress notifications.
 KUBERNETES_WARM_UP_SECONDS = 7
+# Longer than the backoff of etcd's proxy, so that the accident hits the same calls of both servers.
+PROXY_WARM_UP_SECONDS = 10
 RECOVERY_SECONDS = 10
 LAST_EVENT_SECONDS = 6
 # gRPC multiplies its backoff by 1.6, so a client may return this share of the outage after its end.
@@ -90,10 +93,22 @@ class Run:
         """The clients of the store itself."""
         job, drawn = self.job, plan.draw(self.job.seed, self.accident.seconds)
         common = self.scene, self.journal, drawn
-        clients = [PatroniClient(*common, job.template, self.logs), GrpcClients(*common),
-                   GatewayClients(*common, job.balancer), ApisixStarts(*common),
-                   GoClients(*common, job.clients, quiet_watches=True)]
+        clients = [PatroniClient(*common, job.template, job.patroni_timing, self.logs),
+                   GrpcClients(*common), GatewayClients(*common, job.balancer),
+                   ApisixStarts(*common), GoClients(*common, job.clients, quiet_watches=True)]
         due = self.journal.find("started")[0]["at"] + WARM_UP_SECONDS + drawn.phase
+        self._warm_up()
+        return self._measure(clients, drawn, due, "go-all put", self._wake_streams)
+
+    def measure_proxy(self):
+        """The gRPC clients, behind the proxies of the same server."""
+        drawn = plan.draw(self.job.seed, self.accident.seconds)
+        common = self.scene, self.journal, drawn
+        proxies = GrpcProxies(self.scene, self.logs)
+        clients = [GoClients(*common, self.job.clients, quiet_watches=True, proxies=proxies),
+                   ProxiedGrpcClients(*common, proxies.python)]
+        due = self.journal.find("started")[0]["at"] + PROXY_WARM_UP_SECONDS + drawn.phase
+        proxies.connect_to_others()
         self._warm_up()
         return self._measure(clients, drawn, due, "go-all put", self._wake_streams)
 

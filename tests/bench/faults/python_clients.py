@@ -1,4 +1,4 @@
-"""Python's gRPC with all endpoints, and the JSON gateway with and without a balancer."""
+"""Python's gRPC with all endpoints or a proxy, and the JSON gateway with and without a balancer."""
 
 import contextlib
 import http.client
@@ -16,6 +16,7 @@ from scheduled_clients import ScheduledClients
 
 _WATCH_START_SECONDS = 5
 _HTTP_FAILURES = (OSError, http.client.HTTPException, json.JSONDecodeError)
+_READ = api.RangeRequest(key=b"/python")
 _WATCHED_END = api.prefix_end(WATCHED_PREFIX)
 
 
@@ -62,19 +63,8 @@ class _DefaultClient(api.Client):
                                       ("grpc.lb_policy_name", self._policy)])
 
 
-class GrpcClients(_WatchingClients):
-    """gRPC's default policy stays with the first endpoint that connects, here the victim."""
-
+class _GrpcCalls(_WatchingClients):
     failures = (grpc.RpcError,)
-
-    def __init__(self, scene, journal, plan):
-        super().__init__(scene, journal, plan)
-        self._client = _DefaultClient(scene.endpoints, "pick_first")
-        self.watch("python watch", self._replies)
-        self._repeat_puts("python put", self._client)
-        self.repeat("python get", lambda _number, timeout, _fields: self._client.Range(
-            api.RangeRequest(key=b"/python"), timeout=timeout))
-        self._repeat_puts("python round-robin-put", _DefaultClient(scene.endpoints, "round_robin"))
 
     def describe(self, error):
         return f"{error.code().name}: {error.details()}"
@@ -82,6 +72,41 @@ class GrpcClients(_WatchingClients):
     def _repeat_puts(self, name, client):
         self.repeat(name, lambda number, timeout, fields: client.Put(
             api.PutRequest(key=_own_key(fields, name, number)), timeout=timeout))
+
+    def _repeat_gets(self, name, client):
+        self.repeat(name, lambda _number, timeout, _fields: client.Range(_READ, timeout=timeout))
+
+
+class ProxiedGrpcClients(_GrpcCalls):
+    """Unlike the Go client, it repeats nothing, so it shows each error that the proxy passes on."""
+
+    def __init__(self, scene, journal, plan, addresses):
+        super().__init__(scene, journal, plan)
+        writer, reader, self._lister = (_DefaultClient([each], "pick_first") for each in addresses)
+        self._repeat_puts("python put", writer)
+        self._repeat_gets("python get", reader)
+        self.repeat("python list", self._list)
+
+    def _list(self, _number, timeout, _fields):
+        """As Kubernetes 1.37 lists. etcd's proxy has no RangeStream."""
+        try:
+            list(self._lister.RangeStream(_READ, timeout=timeout))
+        except grpc.RpcError as error:
+            if error.code() != grpc.StatusCode.UNIMPLEMENTED:
+                raise
+            self._lister.Range(_READ, timeout=timeout)
+
+
+class GrpcClients(_GrpcCalls):
+    """gRPC's default policy stays with the first endpoint that connects, here the victim."""
+
+    def __init__(self, scene, journal, plan):
+        super().__init__(scene, journal, plan)
+        self._client = _DefaultClient(scene.endpoints, "pick_first")
+        self.watch("python watch", self._replies)
+        self._repeat_puts("python put", self._client)
+        self._repeat_gets("python get", self._client)
+        self._repeat_puts("python round-robin-put", _DefaultClient(scene.endpoints, "round_robin"))
 
     def _replies(self, revision):
         stream = api.Stream(self._client.Watch, timeout=None)

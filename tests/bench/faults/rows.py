@@ -48,3 +48,7 @@ ROWS = {f"{name}/{role}": kind for name, kind in ACCIDENTS.items() for role in k
 # A run with Kubernetes takes several times the CPU, so by default it has only these.
 KUBERNETES_ROWS = ["kill/leader", "partition/leader", "partition/follower", "quorum-paused/leader",
                    "filled-disk/follower", "stalled-disk/follower"]
+# With --proxy: one row for each way in which a member is gone, refuses requests, or holds them.
+PROXY_ROWS = ["kill/leader", "pause/follower", "partition/leader", "stalled-disk/follower",
+              "exhausted-disk/follower", "restart-cut-off/follower", "staggered-restart/leader",
+              "quorum-killed/leader"]

@@ -99,6 +99,12 @@ class Scene(unittest.TestCase):
         prefix = self._places[self.members.index(m)]["prefix"]
         return subprocess.check_output([*prefix, *command.split()], text=True)
 
+    def refuse_clients_at_others(self, refuses):
+        """While it is true, a client can reach only the victim."""
+        for m in self.others:
+            self.inside(m, f"iptables -w {'-A' if refuses else '-D'} INPUT -p tcp --dport {m.port}"
+                           " -j REJECT --reject-with tcp-reset")
+
     def make_leader(self, wanted):
         def moved():
             for m in self.members:

@@ -62,13 +62,14 @@ class FiguresTest(unittest.TestCase):
 
         fields = ["rate", "plain_rate", "cpu_us", "plain_cpu_us", "p50_us", "p99_us", "p50_ms",
                   "p99_ms", "careless_rate", "failed", "ms", "puts/s", "p99 ms",
-                  "disk bytes a byte",
+                  "disk bytes a byte", "python failed", "lost", "sessions",
                   *(f"{client} {figure}" for client in ("go-all", "go-one", "kube-all", "kube-one")
                     for figure in ("failed", "slow", "exited"))]
         for section, rows in {
                 "disk": tables.DISK, "careless": tables.CARELESS, "costs": tables.COSTS,
                 "one-member": tables.ONE_MEMBER, "failover": ["failover"], "broken": tables.BROKEN,
                 "broken-kubernetes": tables.BROKEN_KUBERNETES,
+                "broken-proxy": tables.BROKEN_PROXY, "leases": tables.LEASES,
                 "backup": ["backup-256-objects", "backup-10000-objects", "audit"]}.items():
             self.store(section, [{"row": row, "server": server, **dict.fromkeys(fields, value)}
                                  for row in rows for server, value in
@@ -85,6 +86,7 @@ class FiguresTest(unittest.TestCase):
         self.assertIn("| | one | 4,321 / 0 | 4,321 / 0 | yes / no |\n", page)
         self.assertIn("| small puts | 4,321 / 4,321 | 12 / 12 | 4,321 (failed calls: 4,321)", page)
         self.assertIn("| has a stalled disk | 4,321 | 0 |\n", self.page(pages.README))
+        self.assertIn("| the only member | 4,321 of 4,321 | 12 of 12 |\n", self.page(pages.README))
         for table in tables.PERFORMANCE:
             lines = page[page.index(f"| {table.header} |"):].partition("\n\n")[0].splitlines()
             self.assertEqual(len({line.count("|") for line in lines}), 1, table.header)

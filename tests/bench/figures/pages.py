@@ -63,7 +63,7 @@ def write(root: Path, sections: Mapping[str, Results]) -> list[str]:
     lose the rows that have no result."""
     missing = []
     for page, table in (*((PERFORMANCE, each) for each in tables.PERFORMANCE),
-                        (README, tables.HEADLINE)):
+                        *((README, each) for each in tables.README)):
         if sections[table.section].rows:
             missing += _replace(root / page, table, sections[table.section], page == PERFORMANCE)
     _draw_rates(root / "docs/rates.svg", sections["costs"])

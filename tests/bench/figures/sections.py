@@ -108,6 +108,17 @@ def _broken(settings: Settings) -> Iterator[Step]:
                    *settings.words("", "--seeds 1"))
 
 
+def _broken_proxy(settings: Settings) -> Iterator[Step]:
+    return _faults(settings, list(tables.BROKEN_PROXY), "--proxy", "--results",
+                   f"{settings.folder}/broken-proxy/runs", *settings.words("", "--seeds 1"))
+
+
+def _leases(settings: Settings) -> Iterator[Step]:
+    yield _step("all", "faults/lost_leases.py",
+                *(f"{name}={program}" for name, program in settings.programs.items()),
+                *settings.words("", "--rounds 1"))
+
+
 def _broken_kubernetes(settings: Settings) -> Iterator[Step]:
     return _faults(settings, list(tables.BROKEN_KUBERNETES), "--kubernetes", "--results",
                    f"{settings.folder}/broken-kubernetes/runs",
@@ -139,6 +150,8 @@ SECTIONS = {
     "careless": Section(_careless, ("careless_rate",), ("p50_ms", "p99_ms")),
     "broken": Section(_broken, (), ("go-all failed", "go-all slow", "go-one failed")),
     "broken-kubernetes": Section(_broken_kubernetes, (), ("kube-all failed", "kube-one failed")),
+    "broken-proxy": Section(_broken_proxy, (), ("go-all failed", "python failed")),
+    "leases": Section(_leases, (), ("lost",)),
     "kubernetes": Section(_kubernetes, ("writes_reached_per_s",),
                           ("members_cores", "write_p99_ms")),
 }

@@ -51,6 +51,13 @@ BROKEN = {f"{accident}/{role}": f"{member} {text}" for accident, text in {
 BROKEN_KUBERNETES = {"filled-disk/follower": "a follower has a disk that others fill",
                      "partition/follower": "a follower is cut off from its peers",
                      "quorum-paused/leader": "the leader loses its quorum"}
+BROKEN_PROXY = {**{row: BROKEN[row] for row in (
+    "kill/leader", "pause/follower", "partition/leader", "stalled-disk/follower",
+    "exhausted-disk/follower", "quorum-killed/leader")},
+    "restart-cut-off/follower": "a follower restarts, and is cut off",
+    "staggered-restart/leader": "all members restart, and one is early"}
+LEASES = {"alone": "the only member", "leader": "the leader of three",
+          "follower": "a follower of three", "all": "all three members"}
 _HEADLINE = {"kill/leader": "is killed",
              "full-disk/leader": "has a full disk",
              "stalled-disk/leader": "has a stalled disk",
@@ -133,6 +140,15 @@ def _broken(row: _Row) -> list[str]:
             for client in ("all", "one") for figure in ("failed", "slow")]
 
 
+def _broken_proxy(row: _Row) -> list[str]:
+    return [row.both(f"{client} failed", _count) for client in ("go-all", "python", "go-one")]
+
+
+def _lost_leases(row: _Row) -> list[str]:
+    return [" of ".join(_count(sum(record[field] for record in row.records[server]))
+                        for field in ("lost", "sessions")) for server in _SERVERS]
+
+
 def _broken_kubernetes(results: Results) -> Iterator[Line]:
     def of_client(client: str, labels: dict[str, str]) -> Iterator[Line]:
         return _lines(labels, lambda row: [
@@ -199,6 +215,8 @@ class Table(NamedTuple):
     lines: Lines
 
 
+_LOST_LEASES = Table("leases", "syncs stall at | lost leases with the original etcd 3.7 | with "
+                     "this server", _lines(LEASES, _lost_leases))
 PERFORMANCE = [
     Table("disk", "load | disk limit, MiB/s | puts/s | p99, ms | disk bytes per byte put",
           _lines(DISK, _disk)),
@@ -219,7 +237,12 @@ PERFORMANCE = [
           _lines(BROKEN, _broken)),
     Table("broken-kubernetes", "accident | endpoints | failed requests | slow requests | the "
           "controller manager exits", _broken_kubernetes),
+    Table("broken-proxy", "accident | all endpoints: failed calls of Go | of Python | one "
+          "endpoint: of Go", _lines(BROKEN_PROXY, _broken_proxy)),
+    _LOST_LEASES,
     Table("backup", "with | values | puts/s without / with | loss | CPU a put without / with, µs",
           _lines(_BACKUP, _backup, (OURS,)))]
-HEADLINE = Table("broken", "the leader | failed calls with the original etcd 3.7 | with this "
-                 "server", _lines(_HEADLINE, lambda row: row.each("go-all failed", form=_count)))
+README = [
+    Table("broken", "the leader | failed calls with the original etcd 3.7 | with this server",
+          _lines(_HEADLINE, lambda row: row.each("go-all failed", form=_count))),
+    _LOST_LEASES]

@@ -1,6 +1,8 @@
 // clients OPTIONS ENDPOINT...: uses a cluster through etcd's Go client, and prints what happens.
 // tests/bench/faults/journal.py describes the records.
 // The clients "go-all" have all endpoints, and "go-one" has the first.
+// With the option "proxied", the first is the proxy of "go-one". A proxy for each kind of call of
+// "go-all" follows.
 // After a line on the standard input no call begins, and a second line cancels those that wait.
 // The streams stay until the input ends.
 package main
@@ -37,6 +39,7 @@ type options struct {
 	Seed         int64
 	Deadlines    []float64
 	QuietWatches bool `json:"quiet_watches"`
+	Proxied      bool
 }
 
 type record map[string]any
@@ -74,6 +77,20 @@ func connect(endpoints []string) *clientv3.Client {
 	})
 }
 
+func atEachMember(endpoints []string, all []*clientv3.Client, one *clientv3.Client) []streams {
+	var places []streams
+	for i, endpoint := range endpoints {
+		member := retry(func() (*clientv3.StatusResponse, error) {
+			return one.Status(forever, endpoint)
+		}).Header.MemberId
+		places = append(places, streams{all[i], "go-all", i, member})
+		if i == 0 {
+			places = append(places, streams{one, "go-one", i, member})
+		}
+	}
+	return places
+}
+
 func main() {
 	var chosen options
 	if err := json.Unmarshal([]byte(os.Args[1]), &chosen); err != nil {
@@ -87,18 +104,16 @@ func main() {
 	// Each kind of call has its own client. In a shared one, the round robin could send all puts to
 	// the same member. The streams share the connections of the first kinds.
 	var all []*clientv3.Client
-	for range kinds {
-		all = append(all, connect(endpoints))
-	}
-	var places []streams
-	for i, endpoint := range endpoints {
-		member := retry(func() (*clientv3.StatusResponse, error) {
-			return one.Status(forever, endpoint)
-		}).Header.MemberId
-		places = append(places, streams{all[i], "go-all", i, member})
-		if i == 0 {
-			places = append(places, streams{one, "go-one", i, member})
+	for i := range kinds {
+		if chosen.Proxied {
+			all = append(all, connect(endpoints[1+i:2+i]))
+		} else {
+			all = append(all, connect(endpoints))
 		}
+	}
+	places := []streams{{all[0], "go-all", 0, 0}, {one, "go-one", 0, 0}}
+	if !chosen.Proxied {
+		places = atEachMember(endpoints, all, one)
 	}
 	firstRevision := int64(1)
 	if chosen.QuietWatches {

@@ -27,8 +27,10 @@ type streams struct {
 	client *clientv3.Client
 	name   string
 	number int
-	member uint64
+	member uint64 // 0 behind a proxy, which chooses the member itself
 }
+
+func (s streams) isAt(member uint64) bool { return s.member == 0 || s.member == member }
 
 func (s streams) open(firstRevision int64) {
 	from := func() (int64, int64) { return firstRevision, 0 }
@@ -50,7 +52,7 @@ func (s streams) watch(ctx context.Context, name, prefix string,
 		replies = watcher.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(start),
 			clientv3.WithCreatedNotify())
 		reply := <-replies
-		if !reply.Created || reply.Header.MemberId != s.member ||
+		if !reply.Created || !s.isAt(reply.Header.MemberId) ||
 			current != 0 && reply.Header.Revision != current {
 			watcher.Close()
 			return nil, errElsewhere
@@ -88,7 +90,7 @@ func (s streams) keepSession(name string) {
 		lessor := clientv3.NewLease(s.client)
 		replies, err := lessor.KeepAlive(forever, probe.ID)
 		if err == nil {
-			if reply := <-replies; reply != nil && reply.MemberId == s.member {
+			if reply := <-replies; reply != nil && s.isAt(reply.MemberId) {
 				return lessor, nil
 			}
 		}

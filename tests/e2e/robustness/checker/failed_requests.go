@@ -11,15 +11,26 @@ import (
 
 // dropIneffective removes failed requests that have changed nothing. The search tries each failed
 // request at each later position, so a few of them can keep it from ending. etcd's checker removes
-// many of them itself, but not those about leases, or those with a delete that is not unique.
+// many of them itself, but not those about leases, those with a delete that is not unique, or
+// transactions whose comparison has failed.
 //
 // A failed request may or may not have happened. Without it the model explains fewer histories, so
 // the removal cannot hide a violation.
-func dropIneffective(reports []report.ClientReport, persisted []model.EtcdRequest) {
+func dropIneffective(reports []report.ClientReport, persisted []model.EtcdRequest) error {
+	state, err := model.NewReplay(persisted).StateForRevision(1)
+	if err != nil {
+		return err
+	}
+	hasWritten := map[string]bool{}
 	// How often the WAL has each request beyond the times that it was answered.
 	unanswered := map[string]int{}
 	for _, request := range persisted {
 		unanswered[describe(request)]++
+		next, _ := state.Step(request)
+		if next.Revision != state.Revision {
+			hasWritten[describe(request)] = true
+		}
+		state = next
 	}
 	for _, client := range reports {
 		for _, operation := range client.KeyValue {
@@ -29,15 +40,23 @@ func dropIneffective(reports []report.ClientReport, persisted []model.EtcdReques
 		}
 	}
 	isIneffective := func(operation porcupine.Operation) bool {
-		request := operation.Input.(model.EtcdRequest)
-		text := describe(request)
-		// The model ignores a lease whose ID no client has learned.
-		return hasFailed(operation) &&
-			(request.Type == model.LeaseGrant || text != "" && unanswered[text] == 0)
+		if !hasFailed(operation) {
+			return false
+		}
+		switch request := operation.Input.(model.EtcdRequest); request.Type {
+		case model.LeaseGrant:
+			return true // the model ignores a lease whose ID no client has learned
+		case model.LeaseRevoke:
+			return unanswered[describe(request)] == 0
+		case model.Txn:
+			return unanswered[describe(request)] == 0 || !hasWritten[describe(request)]
+		}
+		return false
 	}
 	for i := range reports {
 		reports[i].KeyValue = slices.DeleteFunc(reports[i].KeyValue, isIneffective)
 	}
+	return nil
 }
 
 func hasFailed(operation porcupine.Operation) bool {

@@ -44,7 +44,9 @@ func judge(folder, timeout string) error {
 		return err
 	}
 	found := count(reports)
-	dropIneffective(reports, persisted)
+	if err := dropIneffective(reports, persisted); err != nil {
+		return err
+	}
 	result := validate.ValidateAndReturnVisualize(log,
 		validate.Config{ExpectRevisionUnique: detail.ExpectUniqueRevision}, reports, persisted, limit)
 	if err := result.Assumptions.Error(); err != nil {

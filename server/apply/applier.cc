@@ -263,7 +263,7 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal,
 ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest read,
                               LogPosition position) {
   // Stays where it is while its ranges are read later.
-  std::unique_ptr<etcdserverpb::TxnRequest> parsed(
+  OwnedMessage<etcdserverpb::TxnRequest> parsed(
       static_cast<etcdserverpb::TxnRequest*>(read.message.release()));
   etcdserverpb::TxnRequest& request = *parsed;
   const membership::Release release = this->release();

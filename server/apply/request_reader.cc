@@ -11,6 +11,7 @@
 #include "proto/raft_internal.pb.h"
 #include "proto/usage.pb.h"
 #include "server/apply/txn_ops.h"
+#include "server/apply/wide_txn.h"
 #include "server/membership/member.h"
 
 namespace etcdd::apply {
@@ -48,10 +49,11 @@ const Kind* Find(RequestKind kind) {
 }
 
 // Null: it cannot be read.
-std::unique_ptr<Message> ReadMessage(RequestKind kind, std::string_view body, bool of_old_etcd) {
+OwnedMessage<Message> ReadMessage(RequestKind kind, std::string_view body, bool of_old_etcd) {
   const Kind* const known = Find(kind);
   if (known == nullptr || body.size() > INT_MAX) return nullptr;
-  std::unique_ptr<Message> message(known->prototype->New());
+  const bool is_wide = kind == RequestKind::kTxn && IsWideTxn(body);
+  OwnedMessage<Message> message(is_wide ? NewWideTxn().release() : known->prototype->New());
   // The library is faster, and reads nearly every request of these kinds, which hold no text.
   const bool try_library = kind >= RequestKind::kTxn && kind <= RequestKind::kLeaseCheckpoint &&
                            (!of_old_etcd || known->plain.DepthOf(body).has_value());
@@ -134,6 +136,23 @@ absl::Status NotForTheLog(RequestKind kind) {
 }
 
 }  // namespace
+
+void MessageDeleter::operator()(Message* message) const {
+  if (const google::protobuf::Arena* const arena = message->GetArena()) {
+    delete arena;
+  } else {
+    delete message;
+  }
+}
+
+OwnedMessage<TxnRequest> NewWideTxn() {
+  // jemalloc joins larger blocks when they are freed, and then does not cut them up again.
+  google::protobuf::ArenaOptions options;
+  options.start_block_size = options.max_block_size = 8 << 10;
+  auto arena = std::make_unique<google::protobuf::Arena>(options);
+  return OwnedMessage<TxnRequest>(
+      google::protobuf::Arena::CreateMessage<TxnRequest>(arena.release()));
+}
 
 std::optional<ParsedRequest> ReadRequest(RequestKind kind, std::string_view body,
                                          bool of_old_etcd) {

@@ -18,13 +18,24 @@
 
 namespace etcdd::apply {
 
+// Owns a message, with its arena if it has one.
+struct MessageDeleter {
+  void operator()(google::protobuf::Message* message) const;
+};
+template <typename Message>
+using OwnedMessage = std::unique_ptr<Message, MessageDeleter>;
+
+// An empty message for a wide Txn (wide_txn.h). It lies in an arena, which the loop frees in one
+// short step. All blocks have one size, so the next wide Txn reuses them.
+OwnedMessage<etcdserverpb::TxnRequest> NewWideTxn();
+
 // The views point into the body, or into the message.
 struct ParsedRequest {
   PutView put;
   DeleteRangeView delete_range;
   V2RequestView v2;
   // For all other kinds, of the type that raft_internal.proto names.
-  std::unique_ptr<google::protobuf::Message> message;
+  OwnedMessage<google::protobuf::Message> message;
 
   template <typename Message>
   Message& as() const {

@@ -341,11 +341,13 @@ absl::Status TxnAnswer::Complete(mvcc::ReadBudget* budget) {
   for (const base::Reply& response : responses_) {
     ETCDD_RETURN_IF_ERROR(budget->Take(response.size()));
   }
-  std::vector<base::Reply> read(late_.size());
-  for (size_t i = 0; i < late_.size(); ++i) {
-    ETCDD_RETURN_IF_ERROR(late_[i].second.AppendTo(budget, &read[i]));
+  std::vector<base::Reply> read;
+  read.reserve(late_.size());
+  for (const auto& [place, pairs] : late_) {
+    ETCDD_RETURN_IF_ERROR(pairs.AppendTo(budget, &read.emplace_back()));
   }
-  for (size_t i = 0; i < late_.size(); ++i) responses_[late_[i].first].Append(std::move(read[i]));
+  auto next = read.begin();
+  for (const auto& [place, pairs] : late_) responses_[place].Append(std::move(*next++));
   late_.clear();
   return absl::OkStatus();
 }

@@ -7,6 +7,7 @@
 // Confined to one thread per call: the loop for a write Txn, any for a read-only one.
 
 #include <cstdint>
+#include <list>
 #include <optional>
 #include <string>
 #include <utility>
@@ -126,7 +127,8 @@ class TxnAnswer {
   PairsOfChange pairs_;
   TxnPath path_;
   std::vector<base::Reply> responses_;  // of all but nested Txns, in the same order
-  std::vector<std::pair<size_t, LatePairs>> late_;  // with their places in responses_
+  // With their places in responses_. A vector of these would hold two large copies as it grows.
+  std::list<std::pair<size_t, LatePairs>> late_;
 };
 
 // Carries out the branches of `path`. `answer` may be null: nobody waits for it, and its ranges are

@@ -257,7 +257,8 @@ void DaemonMemory::ShrinkCaches(LocalMember* server, base::Strand* loop, base::S
   const bool is_low =
       other_bytes_peak_ - others > std::max(kWorthReturningBytes, other_bytes_peak_ / 4);
   low_rounds_ = is_low ? low_rounds_ + 1 : 0;
-  if (low_rounds_ >= kRoundsPerSecond || process > usable / 8 * 7) {
+  const bool is_needed = process > usable / 8 * 7 || server->memory().is_awaited();
+  if (low_rounds_ >= kRoundsPerSecond || is_needed) {
     other_bytes_peak_ = others;
     ReturnFreedMemory();
     process = AnonymousBytes(fs_);

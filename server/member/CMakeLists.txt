@@ -11,8 +11,10 @@ etcdd_library(
     memory_accounting.cc
     proposals.cc
     replacement.cc
+    admission/admission_queue.cc
     admission/index_guard.cc
     admission/no_space_alarm.cc
+    admission/parse_admission.cc
     admission/read_admission.cc
     admission/write_costs.cc
     cluster/bootstrap_agreement.cc
@@ -74,6 +76,8 @@ etcdd_library(
     admission/index_guard.h
     admission/key_memory.h
     admission/no_space_alarm.h
+    admission/admission_queue.h
+    admission/parse_admission.h
     admission/read_admission.h
     admission/write_costs.h
     cluster/bootstrap_agreement.h

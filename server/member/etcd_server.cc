@@ -94,8 +94,9 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
                                                     .auth = &auth(),
                                                     .member = this},
                                        options_.bcrypt_cost);
-  own_.read_admission = std::make_unique<ReadAdmission>(parts_.strand, parts_.clock, parts_.clients,
-                                                        &own_.budget, parts_.processors);
+  own_.read_admission =
+      std::make_unique<ReadAdmission>(parts_.strand, parts_.clock, parts_.clients, &own_.budget,
+                                      options_.RequestTimeout(), parts_.processors);
   own_.leases = std::make_unique<Leases>(
       Leases::Parts{
           .strand = parts_.strand,

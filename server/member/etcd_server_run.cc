@@ -145,6 +145,7 @@ void EtcdServer::EndService(const absl::Status& status) {
   own_.reader->Stop(status);
   own_.proposals->FailLateReplies(status);
   own_.read_admission->Stop(status);
+  own_.memory->parse_admission().Stop(status);
   own_.users->Stop(status);
   store().EndReads();
   own_.proposals->FailAll(status);

@@ -9,8 +9,17 @@
 #include "server/consensus/throttle.h"
 #include "server/member/admission/read_admission.h"
 #include "server/member/etcd_server_limits.h"
+#include "server/member/state/apply_loop.h"
 
 namespace etcdd::server {
+namespace {
+
+// Fewer bytes of values are not worth a wait.
+constexpr uint64_t kWorthEvictingBytes = 1 << 20;
+// The thread that evicts values and returns freed memory has had several rounds by then.
+constexpr int kTicksWithoutEvictionMax = 5;
+
+}  // namespace
 
 void MemoryAccounting::SetBudget(const MemoryBudget& memory) {
   budget_ = memory;
@@ -25,6 +34,7 @@ void MemoryAccounting::SetBudget(const MemoryBudget& memory) {
 uint64_t MemoryAccounting::BookedBytes() const {
   const mvcc::StoreStats store = member_.store().stats();
   return store.key_bytes + store.value_bytes() + booked_beside_store_ +
+         parse_admission_.excess_bytes() +
          Positive(clients_.held() - clients_.sockets.bytes() + deletions_.bytes());
 }
 
@@ -34,7 +44,7 @@ uint64_t MemoryAccounting::Reconcile(uint64_t process_bytes, absl::FunctionRef<u
   // The loop allocates and frees meanwhile.
   unaccounted_ = Less(used, std::max(before, BookedBytes() + outside_reserve_));
   return member_.store().stats().key_bytes + taken_beside_keys_ + unaccounted_ +
-         Positive(clients_.held() + deletions_.bytes());
+         parse_admission_.excess_bytes() + Positive(clients_.held() + deletions_.bytes());
 }
 
 // Clients keep a little whatever else grows, or nobody could compact or delete.
@@ -52,6 +62,8 @@ void MemoryAccounting::LimitClients(uint64_t taken_bytes) {
   clients_.requests_bytes_max = static_cast<int64_t>(budget_.requests_bytes_max);
   clients_.replies_bytes_max = static_cast<int64_t>(budget_.replies_bytes_max);
 }
+
+bool MemoryAccounting::IsApplying() const { return member_.apply_loop().suspended(); }
 
 void MemoryAccounting::Measure() {
   const mvcc::StoreStats store = parts_.state->store().stats();
@@ -78,8 +90,8 @@ void MemoryAccounting::Measure() {
   // Unlike keys, these disconnect nobody: one client's logins must not end the watches of another.
   const uint64_t borrowed =
       auth_bytes + Less(parts_.raft->MemoryBytes(), budget_.raft_entries_bytes_max);
-  taken_beside_keys_ =
-      member_bytes_ - store.key_bytes + borrowed + parts_.read_admission->wanted_bytes();
+  wanted_ = std::max(parts_.read_admission->wanted_bytes(), parse_admission_.wanted_bytes());
+  taken_beside_keys_ = member_bytes_ - store.key_bytes + borrowed + wanted_;
   LimitClients(member_bytes_ + borrowed + unaccounted + Positive(deletions_.bytes()));
   clients_.NoteRoom();
   if (member_.ready() || member_.stopped()) return;
@@ -102,9 +114,21 @@ void MemoryAccounting::OnTick() {
   if (index_guard_.state() == IndexGuard::State::kFull) parts_.raise_no_space();
   if (budget_.limit_bytes == 0) return;
   clients_.DisconnectLargest(static_cast<int64_t>(OpenBytesMax(member_bytes_)));
-  if (parts_.process_bytes == nullptr) return;
-  const uint64_t room = Less(UsableBytes(budget_.sized_for_bytes()),
-                             parts_.process_bytes() + parts_.read_admission->running_bytes());
+  if (parts_.process_bytes != nullptr) LimitResidentBytes();
+}
+
+void MemoryAccounting::LimitResidentBytes() {
+  const uint64_t values = parts_.state->store().stats().value_bytes();
+  parse_admission_.SetEvictableBytes(Less(values, budget_.values_bytes_min + kWorthEvictingBytes));
+  uint64_t room = Less(UsableBytes(budget_.sized_for_bytes()),
+                       parts_.process_bytes() + parts_.read_admission->running_bytes());
+  if (wanted_ == 0 || values + kWorthEvictingBytes < least_value_bytes_) {
+    least_value_bytes_ = wanted_ == 0 ? UINT64_MAX : values;
+    ticks_without_eviction_ = 0;
+  } else if (++ticks_without_eviction_ >= kTicksWithoutEvictionMax) {
+    // The pool has room, and the caches give no more. The rest may be the waiter's own request.
+    room = std::max(room, wanted_ + Positive(clients_.reserve_bytes / 4));
+  }
   // Always some, so that clients go on if the caches have nothing to give.
   clients_.resident_bytes_max =
       clients_.held() + std::max(static_cast<int64_t>(room), clients_.reserve_bytes / 4);
@@ -126,7 +150,9 @@ std::vector<MemoryPart> MemoryAccounting::Parts() const {
        open_max},
       {"storage", parts_.state->backend()->MemoryBytes(), StorageBytesMax(budget_)},
       {"raft_entries", parts_.raft->MemoryBytes(), budget_.raft_entries_bytes_max},
-      {"requests", Positive(clients_.requests() + clients_.keepalives.bytes()), transient_max},
+      {"requests",
+       Positive(clients_.requests() + clients_.keepalives.bytes()) + parse_admission_.bytes(),
+       transient_max},
       {"replies", Positive(clients_.unread_text.bytes()) + parts_.read_admission->running_bytes(),
        transient_max},
       {"replied_values", Positive(clients_.unread_records.bytes()), transient_max},

@@ -15,6 +15,7 @@
 #include "absl/functional/function_ref.h"
 #include "server/base/lifetime.h"
 #include "server/member/admission/index_guard.h"
+#include "server/member/admission/parse_admission.h"
 #include "server/member/local_member.h"
 
 namespace etcdd::server {
@@ -50,15 +51,18 @@ class MemoryAccounting {
   const MemoryBudget& budget() const { return budget_; }
   std::vector<MemoryPart> Parts() const;
   IndexGuard& index_guard() { return index_guard_; }
+  ParseAdmission& parse_admission() { return parse_admission_; }
   // Set aside for deletions that are not answered yet.
   base::MemoryAccount& deletions() { return deletions_; }
 
-  // The following two may be called from any thread.
+  // The following three may be called from any thread.
   // What the accounts hold in the process, without the storage: RocksDB tells that under a lock.
   uint64_t BookedBytes() const;
   // Compares the accounts with the process. `heap` leaves out freed memory, and costs more.
   // Returns what all but the values take of the pool, or wait for.
   uint64_t Reconcile(uint64_t process_bytes, absl::FunctionRef<uint64_t()> heap);
+  // Whether a request waits for the process to shrink.
+  bool is_awaited() const { return wanted_ > 0; }
 
   void AddGauges();
   void OnWritten(uint64_t bytes);
@@ -72,18 +76,27 @@ class MemoryAccounting {
   // `taken_bytes`: of the pool, by the member itself.
   uint64_t OpenBytesMax(uint64_t taken_bytes) const;
   void LimitClients(uint64_t taken_bytes);
+  void LimitResidentBytes();
+  bool IsApplying() const;
 
   const Dependencies parts_;
   LocalMember& member_ = *parts_.member;
   MemoryBudget& budget_ = *parts_.budget;
   base::ClientMemory& clients_ = *member_.client_memory();
   IndexGuard index_guard_{&budget_};
+  ParseAdmission parse_admission_{&member_.strand(), &member_.clock(), &clients_,
+                                  member_.options().RequestTimeout(),
+                                  [this] { return IsApplying(); }};
   base::MemoryAccount deletions_;
+  // While a request waits for the caches: their least size, and the ticks since they have shrunk.
+  uint64_t least_value_bytes_ = UINT64_MAX;
+  int ticks_without_eviction_ = 0;
   uint64_t bytes_unseen_by_guard_ = 0;  // of batches
   uint64_t member_bytes_ = 0;           // of the pool: keys, leases, recent revisions
   // For other threads, as of the last Measure.
   std::atomic<uint64_t> booked_beside_store_ = 0;
   std::atomic<uint64_t> taken_beside_keys_ = 0;
+  std::atomic<uint64_t> wanted_ = 0;           // by requests that wait for the caches
   std::atomic<uint64_t> outside_reserve_ = 0;  // for the program and the storage
   std::atomic<uint64_t> unaccounted_ = 0;      // beyond that reserve, as of the last Reconcile
   base::Lifetime lifetime_;

@@ -7,6 +7,7 @@
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/write_answer.h"
+#include "server/member/admission/admission_queue.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/state/apply_loop.h"
@@ -137,7 +138,11 @@ void Proposals::ReadLateReply(ProposalId id, base::MemoryOwner* owner, Reads::At
     auto late = late_replies_.extract(id);
     if (late.empty()) return;                               // a stop has answered it
     if (!member_.stopped()) (*parts_.compactions)->Kick();  // the reader holds them up no longer
-    if (absl::IsResourceExhausted(status)) {
+    if (status == MemoryTimeoutError()) {
+      status = base::RequestError(absl::StatusCode::kResourceExhausted,
+                                  "etcdserver: the request was applied, but there was no memory "
+                                  "for its reply within the request timeout");
+    } else if (absl::IsResourceExhausted(status)) {
       status = base::RequestError(absl::StatusCode::kResourceExhausted,
                                   "etcdserver: the request was applied, but its reply is too large "
                                   "for this member's memory");

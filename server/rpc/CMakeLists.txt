@@ -40,6 +40,7 @@ etcdd_library(NAME etcdd_rpc
     retry_pacer.cc
     services.cc
     snapshot_stream.cc
+    txn_cost.cc
     usage_service.cc
     validation.cc
     watch_service.cc
@@ -68,6 +69,7 @@ etcdd_library(NAME etcdd_rpc
     retry_pacer.h
     services.h
     snapshot_stream.h
+    txn_cost.h
     validation.h
     wide_txn_queue.h
   DEPENDS

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <atomic>
 #include <memory>
 #include <utility>
@@ -5,15 +6,23 @@
 #include "proto/rpc.pb.h"
 #include "server/apply/wide_txn.h"
 #include "server/base/api_error.h"
+#include "server/member/memory_accounting.h"
 #include "server/member/requests/maintenance.h"
 #include "server/member/requests/writes.h"
 #include "server/rpc/range_stream.h"
 #include "server/rpc/services.h"
+#include "server/rpc/txn_cost.h"
 #include "server/rpc/validation.h"
 #include "server/rpc/wide_txn_queue.h"
 
 namespace etcdd::rpc {
 namespace {
+
+// A narrow Txn is booked if it takes more than this, and more than so many times its size.
+constexpr uint64_t kUnbookedTxnBytesMax = 64 << 10;
+constexpr uint64_t kUnbookedTxnCopiesMax = 6;
+// No shorter one takes that much.
+constexpr size_t kShortTxnBytesMax = 256;
 
 // Whether the client has gone. For reads that may be long and happen on another thread, which must
 // not ask the call itself.
@@ -71,9 +80,9 @@ void DeleteRange(RequestTo<KvParts> request) {
       [&](server::Done done) { return parts->writes->DeleteRange(body, std::move(done), who); });
 }
 
-// `wide`: empty for a narrow Txn.
+// `turn.body`: empty for a narrow Txn.
 void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::TxnRequest> txn,
-              const WideTxnQueue::Turn& wide = {}) {
+              const WideTxnQueue::Turn& turn) {
   if (!IsReadOnlyTxn(*txn)) {
     const KvParts* const parts = request.Admit(Effect::kWrite);
     if (parts == nullptr) return;
@@ -81,12 +90,14 @@ void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::Tx
     const auth::AuthInfo& who = request.who();
     return std::move(request).AnswerWrite(
         [&](server::Done done) {
-          if (wide.body.empty()) return parts->writes->Txn(*txn, body, std::move(done), who);
-          auto answer = [done = std::move(done), hold = wide.hold](absl::Status status,
-                                                                   base::Reply reply) mutable {
-            done(std::move(status), std::move(reply));
-          };
-          return parts->writes->WideTxn(txn, wide.body, std::move(answer), who);
+          if (turn.booking != nullptr) {
+            done = [then = std::move(done), booking = turn.booking](absl::Status status,
+                                                                    base::Reply reply) mutable {
+              then(std::move(status), std::move(reply));
+            };
+          }
+          if (turn.body.empty()) return parts->writes->Txn(*txn, body, std::move(done), who);
+          return parts->writes->WideTxn(txn, turn.body, std::move(done), who);
         },
         /*long_answer=*/true);
   }
@@ -96,23 +107,43 @@ void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::Tx
   auto cancelled = CancelFlag(request);
   const server::TxnToRead read{txn.get(), serializable, cancelled.get(), request.memory_owner()};
   parts->reads->ReadOnlyTxn(
-      read, [request = std::move(request), txn = std::move(txn), cancelled = std::move(cancelled)](
-                absl::Status answer, base::Reply reply) {
+      read, [request = std::move(request), txn = std::move(txn), cancelled = std::move(cancelled),
+             booking = turn.booking](absl::Status answer, base::Reply reply) {
         request.Finish(std::move(answer), std::move(reply));
       });
 }
 
-void Txn(RequestTo<KvParts> request, WideTxnQueue* wide) {
+void ServeNarrowTxn(RequestTo<KvParts> request, std::shared_ptr<void> booking) {
+  auto txn = std::make_shared<etcdserverpb::TxnRequest>();
+  if (!request.Parse(txn.get())) return;
+  absl::Status status = CheckTxn(*txn, request.options().txn_ops_max);
+  if (!status.ok()) return request.Finish(std::move(status));
+  ServeTxn(std::move(request), std::move(txn), {{}, std::move(booking)});
+}
+
+// What a narrow Txn must book, or 0. Most are freed within this iteration of the loop, or take
+// little more than their bytes, which the front end has counted.
+uint64_t BytesToBook(std::string_view body) {
+  if (body.size() <= kShortTxnBytesMax) return 0;
+  const TxnCost cost = CostOfTxn(body);
+  const uint64_t unbooked = std::max(kUnbookedTxnBytesMax, kUnbookedTxnCopiesMax * body.size());
+  return cost.stays_parsed() && cost.peak_bytes > unbooked ? cost.peak_bytes : 0;
+}
+
+void Txn(RequestTo<KvParts> request, server::ParseAdmission* admission, WideTxnQueue* wide) {
   if (apply::IsWideTxn(request.body())) {
     return wide->Add(request, [request](auto txn, const WideTxnQueue::Turn& turn) {
       ServeTxn(request, std::move(txn), turn);
     });
   }
-  auto txn = std::make_shared<etcdserverpb::TxnRequest>();
-  if (!request.Parse(txn.get())) return;
-  absl::Status status = CheckTxn(*txn, request.options().txn_ops_max);
-  if (!status.ok()) return request.Finish(std::move(status));
-  ServeTxn(std::move(request), std::move(txn));
+  const uint64_t bytes = BytesToBook(request.body());
+  if (bytes == 0) return ServeNarrowTxn(std::move(request), nullptr);
+  admission->Ask(request.memory_owner(), bytes, /*is_wide=*/false, [request](auto booking) {
+    if (!booking.ok()) return request.Finish(booking.status());
+    if (request.cancelled()) return request.Finish(absl::CancelledError("context canceled"));
+    (*booking)->MoveTo(server::ParseAdmission::Stage::kAnswering);
+    ServeNarrowTxn(request, *std::move(booking));
+  });
 }
 
 void Compact(RequestTo<KvParts> request, const etcdserverpb::CompactionRequest& /*valid*/) {
@@ -130,10 +161,12 @@ void RegisterKv(const KvParts& parts, ServiceDispatcher* dispatcher) {
   dispatcher->Serve("/etcdserverpb.KV/Range", parts, Range);
   dispatcher->Serve("/etcdserverpb.KV/Put", parts, Put);
   dispatcher->Serve("/etcdserverpb.KV/DeleteRange", parts, DeleteRange);
-  const auto wide = std::make_shared<WideTxnQueue>(&parts.member->strand(), parts.writes->reader(),
-                                                   parts.writes->decider());
-  dispatcher->Serve("/etcdserverpb.KV/Txn", parts,
-                    [wide](RequestTo<KvParts> request) { Txn(std::move(request), wide.get()); });
+  const auto wide =
+      std::make_shared<WideTxnQueue>(parts.member, parts.writes->reader(), parts.writes->decider());
+  server::ParseAdmission* const admission = &parts.member->memory().parse_admission();
+  dispatcher->Serve("/etcdserverpb.KV/Txn", parts, [admission, wide](RequestTo<KvParts> request) {
+    Txn(std::move(request), admission, wide.get());
+  });
   dispatcher->Serve("/etcdserverpb.KV/Compact", parts, Compact);
   dispatcher->ServeStream("/etcdserverpb.KV/RangeStream", [parts](auto stream) {
     ServeRangeStream(parts.member, parts.reads, std::move(stream));

@@ -1,5 +1,6 @@
 #include "server/rpc/wide_txn_queue.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -7,74 +8,108 @@
 #include "server/apply/request_reader.h"
 #include "server/base/status_macros.h"
 #include "server/base/threads/loop_arena.h"
+#include "server/member/memory_accounting.h"
+#include "server/rpc/txn_cost.h"
 #include "server/rpc/validation.h"
 
 namespace etcdd::rpc {
+namespace {
 
 using etcdserverpb::TxnRequest;
+using Booking = server::ParseAdmission::Booking;
+using Stage = server::ParseAdmission::Stage;
 
-struct WideTxnQueue::Parsed {
-  std::string body;
-  std::unique_ptr<TxnRequest> txn = std::make_unique<TxnRequest>();
+// A Txn that takes more is checked before it is built too, so that an invalid one takes nothing.
+constexpr uint64_t kUncheckedTxnBytesMax = 16 << 20;
+// Before a Txn takes more, the allocator returns what is free.
+constexpr uint64_t kLargeTxnBytes = 16 << 20;
+
+// What a large Txn has freed has other sizes than what is allocated next, so little would be
+// reused. If this fails, the allocator returns it some seconds later.
+void ReturnFreedMemoryOfLoop() {
+  if (mallctl != nullptr) mallctl("arena.0.purge", nullptr, nullptr, nullptr, 0);
+}
+
+}  // namespace
+
+class WideTxnQueue::Parsed {
+ public:
+  Parsed(std::shared_ptr<Booking> booking, const TxnCost& cost)
+      : booking_(std::move(booking)), cost_(cost) {}
+  ~Parsed() { booking_->MoveTo(cost_.stays_parsed() ? Stage::kAnswering : Stage::kProposed); }
+
+  bool writes() const { return cost_.writes; }
+  bool has_trial() const { return cost_.writes && cost_.reads; }
+  bool is_large() const { return cost_.peak_bytes > kLargeTxnBytes; }
+  // On the worker.
+  absl::Status Read(std::string_view body, int ops_max, uint64_t bytes_max) {
+    if (is_large()) ReturnFreedMemoryOfLoop();
+    const base::InLoopArena in_loop_arena;
+    if (cost_.parsed_bytes > kUncheckedTxnBytesMax) {
+      ETCDD_RETURN_IF_ERROR(CheckTxnBytes(body, ops_max));
+    }
+    txn_ = apply::NewWideTxn();
+    if (!proto::ParseRequest(body, txn_.get())) return MalformedRequest();
+    ETCDD_RETURN_IF_ERROR(CheckTxn(*txn_, ops_max));
+    // Or the loop would rewrite a body that is not plain. One that is too large must stay so.
+    if (body.size() > bytes_max || IsReadOnlyTxn(*txn_)) return absl::OkStatus();
+    ETCDD_ASSIGN_OR_RETURN(auto plain, apply::BodyForLog(apply::RequestKind::kTxn, body));
+    rewritten_ = std::move(plain.rewritten);
+    return absl::OkStatus();
+  }
+
+  // Requires: Read has succeeded.
+  const TxnRequest* txn() const { return txn_.get(); }
+  Turn TakeTurn(std::string_view body) {
+    if (!cost_.writes) booking_->MoveTo(Stage::kAnswering);
+    return {rewritten_ ? std::string_view(*rewritten_) : body, booking_};
+  }
+
+ private:
+  const std::shared_ptr<Booking> booking_;
+  const TxnCost cost_;
+  apply::OwnedMessage<TxnRequest> txn_;
+  std::optional<std::string> rewritten_;
 };
 
 void WideTxnQueue::Add(Request request, Serve serve) {
-  waiting_.push_back({std::move(request), std::move(serve)});
-  if (!is_busy_) Next();
+  const TxnCost cost = CostOfTxn(request.body());
+  // The check of a reader's permissions parses the request again.
+  const bool is_parsed_twice = !cost.writes && member_->auth().enabled();
+  const uint64_t bytes = cost.peak_bytes + (is_parsed_twice ? cost.parsed_bytes : 0);
+  base::MemoryOwner* const owner = request.memory_owner();
+  auto parse = [this, cost, request = std::move(request), serve = std::move(serve)](
+                   absl::StatusOr<std::shared_ptr<Booking>> booking) mutable {
+    if (!booking.ok()) return request.Finish(booking.status());
+    if (request.cancelled()) return request.Finish(absl::CancelledError("context canceled"));
+    Parse(std::move(request), std::make_shared<Parsed>(*std::move(booking), cost),
+          std::move(serve));
+  };
+  member_->memory().parse_admission().Ask(owner, bytes, /*is_wide=*/true,
+                                          lifetime_.Guard(std::move(parse)));
 }
 
-void WideTxnQueue::Next() {
-  is_busy_ = !waiting_.empty();
-  if (!is_busy_) return;
-  const Request& request = waiting_.front().request;
-  auto parse = [parsed = Parsed{std::string(request.body())},
-                ops_max = request.options().txn_ops_max,
-                bytes_max = request.options().request_bytes_max,
-                is_cancelled = request.cancelled()]() mutable -> absl::StatusOr<Parsed> {
-    if (is_cancelled) return absl::CancelledError("context canceled");
-    const base::InLoopArena arena;
-    ETCDD_RETURN_IF_ERROR(CheckTxnBytes(parsed.body, ops_max));
-    if (!proto::ParseRequest(parsed.body, parsed.txn.get())) return MalformedRequest();
-    ETCDD_RETURN_IF_ERROR(CheckTxn(*parsed.txn, ops_max));
-    // Or the loop would rewrite a body that is not plain. One that is too large must stay so.
-    if (parsed.body.size() <= bytes_max && !IsReadOnlyTxn(*parsed.txn)) {
-      ETCDD_ASSIGN_OR_RETURN(auto plain, apply::BodyForLog(apply::RequestKind::kTxn, parsed.body));
-      if (plain.rewritten) parsed.body = *std::move(plain.rewritten);
-    }
-    return std::move(parsed);
+void WideTxnQueue::Parse(Request request, std::shared_ptr<Parsed> parsed, Serve serve) {
+  base::Executor* const worker = parsed->writes() ? decider_ : reader_;
+  // The worker borrows both: they belong to the loop.
+  auto read = [lent = parsed.get(), body = request.body(), ops_max = request.options().txn_ops_max,
+               bytes_max = request.options().request_bytes_max] {
+    return lent->Read(body, ops_max, bytes_max);
   };
-  base::Offload(
-      worker_, std::move(parse), loop_,
-      lifetime_.Guard([this](absl::StatusOr<Parsed> parsed) { OnParsed(std::move(parsed)); }));
-}
-
-void WideTxnQueue::OnParsed(absl::StatusOr<Parsed> parsed) {
-  Waiting first = std::move(waiting_.front());
-  waiting_.pop_front();
-  if (!parsed.ok()) {
-    Next();
-    return first.request.Finish(parsed.status());
-  }
-  // A read keeps its request until it is answered, which may take long.
-  if (IsReadOnlyTxn(*parsed->txn)) {
-    Next();
-    return first.serve(std::move(parsed->txn), {parsed->body, nullptr});
-  }
-  // A member that stops drops its requests after its workers have ended, so the loop comes first.
-  std::shared_ptr<void> hold(nullptr, lifetime_.Guard([this](void*) {
-    loop_->Post(lifetime_.Guard([this] { Next(); }));
-  }));
-  auto dispose = [this, hold, alive = lifetime_.token()](TxnRequest* last) mutable {
-    std::unique_ptr<TxnRequest> txn(last);
-    if (!alive) return;
-    loop_->Post(lifetime_.Guard([this, hold = std::move(hold), txn = std::move(txn)]() mutable {
-      decider_->Post([loop = loop_, hold = std::move(hold), txn = std::move(txn)]() mutable {
-        txn.reset();
-        loop->Post([released = std::move(hold)] {});
-      });
-    }));
+  auto then = [this, request = std::move(request), parsed = std::move(parsed),
+               serve = std::move(serve)](absl::Status status) mutable {
+    if (!status.ok()) return request.Finish(std::move(status));
+    const Turn turn = parsed->TakeTurn(request.body());
+    const TxnRequest* const txn = parsed->txn();
+    auto release = [this, alive = lifetime_.token(), parsed](const TxnRequest* /*txn*/) mutable {
+      // Its trial has left garbage, and apply comes next on that thread.
+      const bool has_garbage = parsed->is_large() && parsed->has_trial();
+      parsed.reset();
+      if (alive && has_garbage && !member_->stopped()) decider_->Post(ReturnFreedMemoryOfLoop);
+    };
+    serve({txn, std::move(release)}, turn);
   };
-  first.serve({parsed->txn.release(), std::move(dispose)}, {parsed->body, hold});
+  base::Offload(worker, std::move(read), &member_->strand(), lifetime_.Guard(std::move(then)));
 }
 
 }  // namespace etcdd::rpc

@@ -1,20 +1,19 @@
 #pragma once
 
-// Parses and checks wide Txns (apply/wide_txn.h) on a worker. A parsed one takes up to 40 times the
-// memory of its bytes, and apply parses it again. So the next one waits until the last that writes
-// is destroyed and answered.
+// Books the memory of wide Txns (apply/wide_txn.h), and then parses and checks them on a worker. A
+// parsed one takes up to 40 times the memory of its bytes. They wait only for memory and for the
+// workers (member/admission/parse_admission.h), so many can share a commit.
 //
 // Confined to the loop.
 
-#include <deque>
 #include <memory>
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
-#include "absl/status/statusor.h"
 #include "proto/rpc.pb.h"
 #include "server/base/lifetime.h"
 #include "server/base/strand.h"
+#include "server/member/admission/parse_admission.h"
 #include "server/rpc/request.h"
 
 namespace etcdd::rpc {
@@ -22,34 +21,30 @@ namespace etcdd::rpc {
 class WideTxnQueue {
  public:
   struct Turn {
-    std::string_view body;       // what is to be proposed; valid during Serve
-    std::shared_ptr<void> hold;  // the next Txn waits while a copy of it lives
+    std::string_view body;          // what is to be proposed; valid during Serve
+    std::shared_ptr<void> booking;  // to be kept until the request is answered
   };
+  // The last copy of `txn` must be destroyed on the loop; that of a write as soon as it is
+  // proposed.
   using Serve = absl::AnyInvocable<void(std::shared_ptr<const etcdserverpb::TxnRequest> txn,
                                         const Turn& turn)>;
 
-  // All outlive this object. `decider` destroys a Txn, and so does that before it parses the entry.
-  WideTxnQueue(base::Executor* loop, base::Executor* worker, base::Executor* decider)
-      : loop_(loop), worker_(worker), decider_(decider) {}
+  // All outlive this object. `reader` parses the Txns that only read. `decider` parses the others,
+  // and apply uses the same thread, so the two never parse at the same time.
+  WideTxnQueue(server::LocalMember* member, base::Executor* reader, base::Executor* decider)
+      : member_(member), reader_(reader), decider_(decider) {}
 
-  // Calls `serve` later, or finishes a request that is not valid.
+  // Calls `serve` later, or finishes a request that is not valid or gets no memory.
   void Add(Request request, Serve serve);
 
  private:
-  struct Waiting {
-    Request request;
-    Serve serve;
-  };
-  struct Parsed;
+  class Parsed;
 
-  void OnParsed(absl::StatusOr<Parsed> parsed);
-  void Next();
+  void Parse(Request request, std::shared_ptr<Parsed> parsed, Serve serve);
 
-  base::Executor* const loop_;
-  base::Executor* const worker_;
+  server::LocalMember* const member_;
+  base::Executor* const reader_;
   base::Executor* const decider_;
-  std::deque<Waiting> waiting_;
-  bool is_busy_ = false;
   base::Lifetime lifetime_;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proto/rpc.pb.h"
+#include "server/member/memory_accounting.h"
 #include "tests/sim/scenario.h"
 
 namespace etcdd::sim {
@@ -54,6 +55,38 @@ TEST_F(MemoryScenario, ListsOfTheLargestHolderWaitAndOthersPass) {
   unread.Set(0);
   EXPECT_TRUE(RunUntil(absl::Seconds(5), [&] { return of_greedy == 20; }));
   EXPECT_EQ(greedy->total(), 0);
+  Finish();
+}
+
+TEST_F(MemoryScenario, WideTxnsShareTheirCommits) {
+  // A log with a tiny window would send one entry in each round trip.
+  Start(3, [](MemberSettings* settings) { settings->log = MemberSettings().log; });
+  const absl::Duration round_trip = absl::Milliseconds(200);
+  SetRoundTrip(round_trip);
+  // Each of them compares 2,500 times, and changes nothing.
+  etcdserverpb::TxnRequest txn;
+  for (int list = 0; list < 50; ++list) {
+    etcdserverpb::TxnRequest& nested = *txn.add_success()->mutable_request_txn();
+    for (int i = 0; i < 50; ++i) nested.add_compare()->set_key("wide");
+  }
+  constexpr int kTxns = 24;
+  for (SimMember* const member : {Leader(), Follower()}) {
+    int answered = 0;
+    for (int i = 0; i < kTxns; ++i) {
+      RequestOptions options;
+      options.method = "/etcdserverpb.KV/Txn";
+      options.message = txn.SerializeAsString();
+      options.on_end = [&answered](const absl::Status& status, const Position&) {
+        EXPECT_TRUE(status.ok()) << status;
+        ++answered;
+      };
+      member->requests().Start(std::move(options));
+    }
+    const absl::Duration began = Now();
+    ASSERT_TRUE(RunUntil(absl::Minutes(1), [&] { return answered == kTxns; }));
+    EXPECT_LT(Now() - began, kTxns / 2 * round_trip);
+    EXPECT_EQ(member->server().memory().parse_admission().bytes(), 0u);
+  }
   Finish();
 }
 

@@ -31,13 +31,14 @@ constexpr uint64_t kBackupsMax = 8;
 
 ReadAdmission::ReadAdmission(base::Strand* strand, const base::Clock* clock,
                              base::ClientMemory* clients, const MemoryBudget* budget,
-                             int processors)
+                             absl::Duration timeout, int processors)
     : strand_(strand),
       clock_(clock),
       clients_(clients),
       budget_(budget),
+      timeout_(timeout),
       busy_reads_(Positive(processors + 2)) {
-  while (lanes_.size() < 2 * kSizes) lanes_.emplace_back(&running_);
+  while (lanes_.size() < 2 * kSizes) lanes_.emplace_back(&running_, clock, timeout);
 }
 
 // Three quarters, so that it also fits while other clients go on working.
@@ -62,8 +63,12 @@ bool ReadAdmission::has_waiting() const {
 uint64_t ReadAdmission::RoomInPool(const base::MemoryOwner* owner) const {
   const int64_t weight = base::MemoryOwner::Weight(owner, base::kTransient);
   const int64_t left_for_claim = std::min(static_cast<int64_t>(claimed_), 16 * weight);
-  return std::max(Positive(clients_->TransientRoom(owner) - left_for_claim) / 5 * 4,
-                  kTinyReadBytes);
+  const uint64_t room = Positive(clients_->TransientRoom(owner) - left_for_claim) / 5 * 4;
+  // Whatever requests hold. It falls steeply, so that unread replies cannot pile up in it.
+  const uint64_t longest = reply_bytes_max();
+  const uint64_t replies = running_bytes() + backups_.bytes() + Positive(clients_->unread());
+  const uint64_t assured = Less(longest, 4 * Less(replies, longest / 16));
+  return std::max({room, assured, kTinyReadBytes});
 }
 
 // The pool lends what caches hold, and what the allocator has not returned yet. Only the reserve is
@@ -94,8 +99,7 @@ void ReadAdmission::Ask(base::MemoryOwner* owner, uint64_t bytes,
   if (bytes > reply_bytes_max()) return on_permit(TooLong(bytes));
   size_t size = 0;
   while (size + 1 < kSizes && bytes > kSmallReadBytes << (3 * size)) ++size;
-  lanes_[2 * size + (length == Length::kGuessed ? 1 : 0)].Add(
-      {bytes, std::move(on_permit), base::MemoryOwner::Share(owner)});
+  lanes_[2 * size + (length == Length::kGuessed ? 1 : 0)].Add(owner, bytes, std::move(on_permit));
   LetIn();
 }
 
@@ -115,31 +119,58 @@ bool ReadAdmission::IsConnectionBusy(const base::MemoryQueue::Waiter& read) cons
   return replies >= kBusyReplies && bytes >= kBusyBytes;
 }
 
-Turn ReadAdmission::Decide(size_t lane, uint64_t room, base::MemoryQueue::Waiter& read) {
+bool ReadAdmission::IsReading(const base::MemoryOwner* owner) const {
+  const absl::Duration now = clock_->Monotonic();
+  return owner != nullptr && std::ranges::any_of(owner->long_replies, [&](const auto& reply) {
+           return now - reply.second.changed_at < kStalledReplyTime;
+         });
+}
+
+AdmissionQueue::Decision ReadAdmission::Decide(size_t lane, uint64_t room,
+                                               base::MemoryQueue::Waiter& read) {
   read.bytes = std::min(read.bytes, reply_bytes_max());
   // The readers serve first come, first served. So only a few reads of a lane wait there.
   const uint64_t running = lanes_[lane].bytes();
   const auto most = std::min(running_bytes_max(), std::max(kBusyBytes, busy_reads_ * read.bytes));
-  if (running > 0 && running + read.bytes > most) return Turn::kAllWait;
+  if (running > 0 && running + read.bytes > most) return {Turn::kAllWait};
   if (lane % 2 == 1) {
     // Long guesses that do not fit would take all the room for nothing.
     if (read.bytes > Room(read.owner.get()) || IsConnectionBusy(read)) {
       read.bytes = std::min(room, kSmallReadBytes);
     }
-    return Turn::kGrant;
+    return {Turn::kGrant};
   }
-  if (IsConnectionBusy(read)) return Turn::kSkipOwner;
+  if (IsConnectionBusy(read)) return {Turn::kSkipOwner};
   if (read.bytes > room) {
     const int64_t own = read.owner != nullptr ? read.owner->bytes[base::kTransient] : 0;
     clients_->reads_wait |= Positive(own) < read.bytes / 4;
     const int64_t weight = base::MemoryOwner::Weight(read.owner.get(), base::kTransient);
-    if (Positive(weight) >= read.bytes / 4) return Turn::kSkipOwner;
+    // A client that reads its earlier replies waits only for its own link.
+    if (Positive(weight) >= read.bytes / 4) return {Turn::kSkipOwner, !IsReading(read.owner.get())};
     claimed_ = std::max(claimed_, read.bytes);
-    return Turn::kAllWait;
+    return {Turn::kAllWait, /*lacks_memory=*/true};
   }
-  if (read.bytes <= RoomBesideCaches()) return Turn::kGrant;
+  if (read.bytes <= RoomBesideCaches()) return {Turn::kGrant};
   wanted_ = std::max(wanted_, read.bytes);
-  return Turn::kAllWait;
+  return {Turn::kAllWait, /*lacks_memory=*/true};
+}
+
+// What an ended backup has sent stays until its client reads it, so the next one needs room.
+void ReadAdmission::LetInBackups() {
+  backups_.LetIn([this](const base::MemoryQueue::Waiter& next) {
+    if (backups_.bytes() >= backups_bytes_max()) return Turn::kAllWait;
+    return RoomInPool(next.owner.get()) >= kBackupBytes ? Turn::kGrant : Turn::kSkipOwner;
+  });
+  // A backup waits for a running one however long that takes.
+  if (backups_.waiting() == 0 || backups_.bytes() > 0) {
+    backups_stalled_since_ = absl::InfiniteDuration();
+    return;
+  }
+  const absl::Duration now = clock_->Monotonic();
+  backups_stalled_since_ = std::min(backups_stalled_since_, now);
+  if (now - backups_stalled_since_ < timeout_) return;
+  backups_stalled_since_ = absl::InfiniteDuration();
+  backups_.RefuseAll(MemoryTimeoutError());
 }
 
 void ReadAdmission::LetIn() {
@@ -147,27 +178,30 @@ void ReadAdmission::LetIn() {
   if (!std::exchange(letting_in_, true)) {
     claimed_ = wanted_ = 0;
     clients_->reads_wait = false;
+    bool has_refused = false;
     for (size_t lane = lanes_.size(); lane-- > 0;) {
-      lanes_[lane].LetIn([&](base::MemoryQueue::Waiter& read) {
+      has_refused |= lanes_[lane].LetIn([&](base::MemoryQueue::Waiter& read) {
         const uint64_t asked = read.bytes;
         const uint64_t room = RoomInPool(read.owner.get());
-        const Turn turn = Decide(lane, room, read);
-        if (turn != Turn::kGrant) return turn;
+        const AdmissionQueue::Decision decision = Decide(lane, room, read);
+        if (decision.turn != Turn::kGrant) return decision;
         // A permit is never more than was asked for, or than the pool has for its owner.
         ETCDD_CHECK(read.bytes <= std::max(asked, kSmallReadBytes));
         ETCDD_CHECK(read.bytes <= room);
-        return turn;
+        return decision;
       });
     }
-    // What an ended backup has sent stays until its client reads it, so the next one needs room.
-    backups_.LetIn([this](const base::MemoryQueue::Waiter& next) {
-      if (backups_.bytes() >= backups_bytes_max()) return Turn::kAllWait;
-      return RoomInPool(next.owner.get()) >= kBackupBytes ? Turn::kGrant : Turn::kSkipOwner;
-    });
+    // Clients that read nothing are disconnected later than a wait times out. They must still be,
+    // or the next read would fail too.
+    if (has_refused && clients_->reads_wait) refused_until_ = clock_->Monotonic() + timeout_;
+    clients_->reads_wait |= clock_->Monotonic() < refused_until_;
+    LetInBackups();
     letting_in_ = false;
   }
-  if ((!has_waiting() && backups_.waiting() == 0) || std::exchange(look_posted_, true)) return;
-  strand_->PostAfter(kReadAdmissionInterval, lifetime_.Guard([this] {
+  const bool is_idle =
+      !has_waiting() && backups_.waiting() == 0 && !clients_->reads_wait && wanted_ == 0;
+  if (is_idle || std::exchange(look_posted_, true)) return;
+  strand_->PostAfter(kAdmissionInterval, lifetime_.Guard([this] {
     look_posted_ = false;
     LetIn();
   }));
@@ -175,8 +209,9 @@ void ReadAdmission::LetIn() {
 
 void ReadAdmission::Stop(const absl::Status& status) {
   stopped_ = status;
+  refused_until_ = -absl::InfiniteDuration();
   clients_->reads_wait = false;
-  for (base::MemoryQueue& lane : lanes_) lane.RefuseAll(status);
+  for (AdmissionQueue& lane : lanes_) lane.RefuseAll(status);
   backups_.RefuseAll(status);
 }
 

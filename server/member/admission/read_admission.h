@@ -8,6 +8,10 @@
 // take turns. An owner that still holds earlier replies is skipped. One that holds little keeps its
 // place, and the others leave it the memory that it waits for.
 //
+// A read does not wait for memory that requests hold, its own or others' that wait too. So while
+// replies hold little, there is room for the longest one. A wait for memory that does not come ends
+// at the request timeout (admission_queue.h).
+//
 // However much memory is free, a long read also waits while its connection is busy sending a few
 // replies of about its size. Built earlier, it would not arrive earlier.
 //
@@ -23,6 +27,7 @@
 #include "server/base/clock.h"
 #include "server/base/lifetime.h"
 #include "server/base/strand.h"
+#include "server/member/admission/admission_queue.h"
 #include "server/os/memory/memory_budget.h"
 
 namespace etcdd::server {
@@ -31,8 +36,6 @@ namespace etcdd::server {
 inline constexpr uint64_t kTinyReadBytes = 4 << 10;
 // The least guess for a read of unknown size, and the longest read of the first lane.
 inline constexpr uint64_t kSmallReadBytes = 64 << 10;
-// How often the queues are checked for memory that clients have freed by reading.
-inline constexpr absl::Duration kReadAdmissionInterval = absl::Milliseconds(5);
 // The approximate memory of a running backup: the current chunk, its blobs, and earlier ones.
 inline constexpr uint64_t kBackupBytes = 4 << 20;
 
@@ -46,11 +49,12 @@ class ReadAdmission {
 
   // The pointers must outlive this object. `processors`: those that the readers may use.
   ReadAdmission(base::Strand* strand, const base::Clock* clock, base::ClientMemory* clients,
-                const MemoryBudget* budget, int processors = 2);
+                const MemoryBudget* budget, absl::Duration timeout, int processors = 2);
   ~ReadAdmission() { clients_->reads_wait = false; }
 
-  // Calls `on_permit` now or later. It gets an error if `bytes` exceeds reply_bytes_max, or if the
-  // server stops. The permit is smaller than `bytes` if that maximum has shrunk meanwhile.
+  // Calls `on_permit` now or later. It gets an error if `bytes` exceeds reply_bytes_max, if the
+  // wait times out, or if the server stops. The permit is smaller than `bytes` if that maximum has
+  // shrunk meanwhile.
   void Ask(base::MemoryOwner* owner, uint64_t bytes, base::MemoryQueue::OnPermit on_permit,
            Length length = Length::kKnown);
   // Admits the reads and backups that fit. Call it after releasing a permit, so that they need not
@@ -87,18 +91,24 @@ class ReadAdmission {
   uint64_t RoomInPool(const base::MemoryOwner* owner) const;
   uint64_t RoomBesideCaches() const;
   bool IsConnectionBusy(const base::MemoryQueue::Waiter& read) const;
-  base::MemoryQueue::Turn Decide(size_t lane, uint64_t room, base::MemoryQueue::Waiter& read);
+  bool IsReading(const base::MemoryOwner* owner) const;
+  AdmissionQueue::Decision Decide(size_t lane, uint64_t room, base::MemoryQueue::Waiter& read);
+  void LetInBackups();
 
   base::Strand* const strand_;
   const base::Clock* const clock_;
   base::ClientMemory* const clients_;
   const MemoryBudget* const budget_;
+  const absl::Duration timeout_;
   const uint64_t busy_reads_;  // one for each processor, and two that are ready to follow
   base::MemoryAccount running_{&clients_->transient};
-  std::deque<base::MemoryQueue> lanes_;  // short to long; for each size one known and one guessed
+  std::deque<AdmissionQueue> lanes_;  // short to long; for each size one known and one guessed
   base::MemoryQueue backups_{&clients_->transient};
   uint64_t claimed_ = 0;  // by the longest read that keeps its place
   uint64_t wanted_ = 0;
+  absl::Duration backups_stalled_since_ = absl::InfiniteDuration();  // infinite: they are not
+  // Until then, a read that has timed out still counts for ClientMemory::reads_wait.
+  absl::Duration refused_until_ = -absl::InfiniteDuration();
   bool letting_in_ = false;
   bool look_posted_ = false;
   absl::Status stopped_;

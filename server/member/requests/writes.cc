@@ -12,6 +12,7 @@
 #include "server/apply/read_costs.h"
 #include "server/apply/txn_ops.h"
 #include "server/base/api_error.h"
+#include "server/base/threads/loop_arena.h"
 
 namespace etcdd::server {
 namespace {
@@ -87,7 +88,10 @@ ProposalId Writes::AfterMeasuring(const Change& change, bool is_long, Done done,
                                   Then then) {
   if (!is_long) return then(change, measure(change.txn), std::move(done));
   auto held = std::make_unique<HeldChange>(change, std::move(done));
-  auto work = [measure, txn = held->txn.get()] { return measure(*txn); };
+  auto work = [measure, txn = held->txn.get()] {
+    const base::InLoopArena arena;
+    return measure(*txn);
+  };
   base::Offload(parts_.reader, std::move(work), parts_.strand,
                 [then, alive = lifetime_.token(), held = std::move(held)](auto measured) {
                   if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
@@ -104,7 +108,12 @@ ProposalId Writes::CheckReply(const Change& change, Done done) {
                         bytes_max = parts_.reads->reply_bytes_max()](const auto& txn) {
     return bytes.Of(txn) <= bytes_max ? Trial() : ReadsOf(txn);
   };
-  return AfterMeasuring(change, change.wide != nullptr, std::move(done), measure,
+  const auto reads = [](const etcdserverpb::RequestOp& op) {
+    return op.has_request_range() || op.request_put().prev_kv() ||
+           op.request_delete_range().prev_kv();
+  };
+  const bool is_long = change.wide != nullptr && apply::AnyOp(change.txn, reads);
+  return AfterMeasuring(change, is_long, std::move(done), measure,
                         [this](const Change& same, Trial trial, Done then) {
                           return trial ? TryReply(same, *std::move(trial), std::move(then))
                                        : SizeDeletion(same, std::move(then));
@@ -119,6 +128,7 @@ ProposalId Writes::TryReply(const Change& change, etcdserverpb::TxnRequest reads
   const auto then = [this, alive = lifetime_.token(), held](const absl::Status& status,
                                                             const base::Reply&) {
     if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+    if (status == MemoryTimeoutError()) return held->done(status, {});
     // Other errors are for apply to find, in the state that counts.
     if (!absl::IsResourceExhausted(status)) {
       held->id = SizeDeletion(held->change(), std::move(held->done));
@@ -150,8 +160,11 @@ ProposalId Writes::SizeDeletion(const Change& change, Done done) {
         [store](const auto& txn) { return MeasureDeletion(txn, *store); },
         std::bind_front(&Writes::AwaitEviction, this));
   };
+  const auto deletes_range = [](const etcdserverpb::RequestOp& op) {
+    return !op.request_delete_range().range_end().empty();
+  };
   return AfterMeasuring(
-      change, change.wide != nullptr, std::move(done),
+      change, change.wide != nullptr && apply::AnyOp(change.txn, deletes_range), std::move(done),
       [store](const auto& txn) { return GlanceAtDeletion(txn, *store); }, decide);
 }
 

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import time
 import unittest
 import urllib.request
 
@@ -13,6 +14,7 @@ import process_memory
 
 COUNT = 6000
 KEYS = [b"k%05d" % number for number in range(COUNT)]
+GET = {"request_range": {"key": b"k"}}
 
 
 def tree(ops):
@@ -119,6 +121,31 @@ class WideTxnTest(case.ProcessesTest):
         twelve = process_memory.status_bytes(m.process.pid, "VmHWM") - idle
         # Each may keep its bytes: as a request, in the log, and as a reply.
         self.assertLess(twelve, one + 12 * 6 * len(request))
+
+    def answer_twelve_within_128_mib(self, request):
+        limit = 128 * process_memory.MIB
+        m = self.member(f"--memory-limit-bytes={limit}", "--max-txn-ops=100000").start()
+        self.client(m).put(b"k", bytes(100))
+        body = request.SerializeToString()
+        calls = [self.client(m).Txn.future(body, timeout=280) for _ in range(12)]
+        most = 0
+        for call in calls:
+            while not call.done():
+                most = max(most, process_memory.anonymous_bytes(m.process.pid))
+                time.sleep(0.005)
+        self.assertLess(most, limit)
+        refused = [call for call in calls if call.code() != grpc.StatusCode.OK]
+        # On a busy machine, one Txn may take longer than the others wait.
+        self.assertLess(len(refused), len(calls))
+        for call in refused:
+            self.assertIn("no memory for this request within the request timeout", call.details())
+
+    def test_twelve_reads_do_not_wait_for_their_own_memory(self):
+        self.answer_twelve_within_128_mib(api.TxnRequest(success=[GET] * 60_000))
+
+    def test_twelve_writes_do_not_wait_for_their_own_memory(self):
+        self.answer_twelve_within_128_mib(api.TxnRequest(
+            success=[{"request_put": {"key": b"done"}}] + [GET] * 60_000, failure=[GET] * 60_000))
 
     def test_as_json(self):
         m = self.member().start()

@@ -141,7 +141,7 @@ class MemoryReadsTest(MemoryCase):
         self.reader.put(b"small", b"v")
         # Each list that has its turn holds up the others for ten seconds.
         self.leave_unread(KV, "Range", [keys_from(3 * n, 15) for n in range(60)])
-        answered = 'grpc_server_handled_total{.*grpc_method="Range",.*}'
+        answered = 'grpc_server_handled_total{grpc_code="OK",grpc_method="Range",.*}'
         before = self.metric(answered)
         self.assertEqual(self.reader.get(b"small", range_end=b"smalm").kvs[0].value, b"v")
         for number in range(0, LARGE_KEYS, 20):

@@ -20,7 +20,6 @@ etcdd_test(NAME server_test
     log_rules_test.cc
     long_changes_test.cc
     long_txn_test.cc
-    read_admission_test.cc
     reader_test.cc
     slow_disk_test.cc
     write_costs_test.cc
@@ -29,6 +28,8 @@ etcdd_test(NAME no_space_alarm_test SOURCES no_space_alarm_test.cc DEPENDS etcdd
 etcdd_test(NAME deferred_delete_test SOURCES deferred_delete_test.cc DEPENDS etcdd_member_fixture)
 etcdd_test(NAME prefix_quotas_test SOURCES prefix_quotas_test.cc
   DEPENDS etcdd_index_without_sizes etcdd_member_fixture)
+etcdd_test(NAME memory_admission_test SOURCES parse_admission_test.cc read_admission_test.cc
+  DEPENDS etcdd_member etcdd_test_support)
 etcdd_test(NAME disk_plan_test SOURCES disk_plan_test.cc DEPENDS etcdd_member)
 # The parts of a member, each without the rest.
 etcdd_test(NAME member_parts_test
@@ -36,4 +37,4 @@ etcdd_test(NAME member_parts_test
           leader_priority_test.cc serving_rules_test.cc versions_test.cc
   DEPENDS etcdd_mem_backend etcdd_backend etcdd_member etcdd_proto etcdd_test_support)
 
-etcdd_core_suite(TESTS member_parts_test server_test)
+etcdd_core_suite(TESTS member_parts_test memory_admission_test server_test)

@@ -95,7 +95,7 @@ class LeasesTest : public PartTest {
   auth::AuthStore auth_{&tokens_};
   base::ClientMemory clients_;
   MemoryBudget budget_;
-  ReadAdmission admission_{&strand_, &clock_, &clients_, &budget_};
+  ReadAdmission admission_{&strand_, &clock_, &clients_, &budget_, absl::Seconds(7)};
   testing::FakeStrand readers_{&clock_};
   FakePeers peers_{&strand_};
   LogProgress progress_{kApplied, kApplied, 1};

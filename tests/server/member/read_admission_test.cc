@@ -15,6 +15,7 @@ namespace etcdd::server {
 namespace {
 
 constexpr int64_t kMB = 1'000'000;
+constexpr absl::Duration kTimeout = absl::Seconds(7);
 
 // The pool has 100 MB, and the reads of one lane run up to 10 MB at a time.
 class ReadAdmissionTest : public ::testing::Test {
@@ -54,7 +55,7 @@ class ReadAdmissionTest : public ::testing::Test {
       if (!read->permit.has_value()) return read;
     }
   }
-  void Wait() { clock_.AdvanceBy(kReadAdmissionInterval); }
+  void Wait() { clock_.AdvanceBy(kAdmissionInterval); }
 
   testing::FakeClock clock_;
   testing::FakeStrand strand_{&clock_};
@@ -63,7 +64,7 @@ class ReadAdmissionTest : public ::testing::Test {
   Client greedy_{&clients_};
   Client modest_{&clients_};
   std::unique_ptr<ReadAdmission> admission_ =
-      std::make_unique<ReadAdmission>(&strand_, &clock_, &clients_, &budget_);
+      std::make_unique<ReadAdmission>(&strand_, &clock_, &clients_, &budget_, kTimeout);
 };
 
 TEST_F(ReadAdmissionTest, AFewReadsOfALaneRunAndOwnersTakeTurns) {
@@ -87,8 +88,8 @@ TEST_F(ReadAdmissionTest, WithPlentyOfMemoryOnlyAsManyReadsRunAsKeepTheReadersBu
   budget_ = {};
   clients_.open_bytes_max = 4000 * kMB;
   for (const int processors : {2, 16}) {
-    admission_ =
-        std::make_unique<ReadAdmission>(&strand_, &clock_, &clients_, &budget_, processors);
+    admission_ = std::make_unique<ReadAdmission>(&strand_, &clock_, &clients_, &budget_, kTimeout,
+                                                 processors);
     std::vector<ReadPointer> lists(200);
     for (ReadPointer& list : lists) list = Ask(greedy_, 5 * kMB);
     EXPECT_EQ(admission_->running_bytes(), 5 * kMB * (processors + 2));
@@ -235,6 +236,74 @@ TEST_F(ReadAdmissionTest, AReadDoesNotWaitForMemoryThatWatchesHaveTaken) {
   ASSERT_TRUE(list->permit.has_value());
   EXPECT_EQ(list->permit->reserved.bytes(), 22'500'000);
   EXPECT_EQ(admission_->reply_bytes_max(), 22'500'000);
+}
+
+TEST_F(ReadAdmissionTest, TheLongestReplyDoesNotWaitForRequests) {
+  base::MemoryAccount requests(&clients_.unanswered, greedy_.owner.get());
+  requests.Set(40 * kMB);
+  modest_.unread.Set(kMB);
+  const ReadPointer list = Ask(greedy_, admission_->reply_bytes_max());
+  ASSERT_TRUE(list->permit.has_value());
+  EXPECT_FALSE(Ask(greedy_, 20 * kMB)->permit.has_value()) << "the room is taken";
+}
+
+TEST_F(ReadAdmissionTest, AWaitForMemoryEndsAtTheTimeout) {
+  greedy_.unread.Set(90 * kMB);
+  const ReadPointer first = Ask(modest_, 20 * kMB);
+  const ReadPointer second = Ask(greedy_, 20 * kMB);
+  absl::Status backup;
+  admission_->backups().Add(
+      {kBackupBytes, [&](const auto& permit) { backup = permit.status(); }, greedy_.owner});
+  admission_->LetIn();
+  clock_.AdvanceBy(kTimeout - absl::Seconds(1));
+  EXPECT_TRUE(first->status.ok());
+  const ReadPointer later = Ask(modest_, 20 * kMB);
+  clock_.AdvanceBy(absl::Seconds(1));
+  EXPECT_EQ(first->status, MemoryTimeoutError());
+  EXPECT_EQ(second->status, MemoryTimeoutError());
+  EXPECT_EQ(backup, MemoryTimeoutError());
+  greedy_.unread.Set(0);
+  Wait();
+  EXPECT_TRUE(later->permit.has_value());
+}
+
+TEST_F(ReadAdmissionTest, AClientThatHasMadeAReadTimeOutIsStillDisconnected) {
+  greedy_.unread.Set(60 * kMB);
+  const ReadPointer list = Ask(modest_, 40 * kMB);
+  clock_.AdvanceBy(kTimeout + absl::Seconds(4));
+  EXPECT_EQ(list->status, MemoryTimeoutError());
+  EXPECT_TRUE(clients_.NeedsReplies(greedy_.owner.get()));
+  clock_.AdvanceBy(kTimeout);
+  EXPECT_FALSE(clients_.NeedsReplies(greedy_.owner.get()));
+}
+
+TEST_F(ReadAdmissionTest, AQueueThatMovesRefusesNobody) {
+  clients_.unread_text.Set(90 * kMB);
+  std::vector<ReadPointer> lists(5);
+  for (ReadPointer& list : lists) list = Ask(modest_, 20 * kMB);
+  for (const ReadPointer& list : lists) {
+    clock_.AdvanceBy(kTimeout / 2);
+    clients_.unread_text.Set(70 * kMB);
+    Wait();
+    ASSERT_TRUE(list->permit.has_value());
+    clients_.unread_text.Set(90 * kMB);
+    list->permit.reset();
+  }
+}
+
+TEST_F(ReadAdmissionTest, AWaitForTheReadersOrForTheOwnLinkHasNoTimeout) {
+  const ReadPointer running = Ask(modest_, 6 * kMB);
+  const ReadPointer next = Ask(modest_, 6 * kMB);
+  greedy_.unread.Set(85 * kMB);
+  greedy_.owner->long_replies[1] = {85 * kMB, clock_.Monotonic()};
+  const ReadPointer list = Ask(greedy_, 40 * kMB);
+  for (int i = 0; i < 30; ++i) {
+    greedy_.owner->long_replies[1].changed_at = clock_.Monotonic();
+    clock_.AdvanceBy(kTimeout / 10);
+  }
+  for (const ReadPointer& read : {next, list}) {
+    EXPECT_TRUE(read->status.ok() && !read->permit.has_value());
+  }
 }
 
 TEST_F(ReadAdmissionTest, AStopAnswersAllWhoWait) {

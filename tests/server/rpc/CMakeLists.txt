@@ -4,7 +4,6 @@ etcdd_library(NAME etcdd_fake_call
   DEPENDS etcdd_rpc etcdd_member_fixture GTest::gtest)
 etcdd_test(NAME rpc_test
   SOURCES
-    bounded_read_test.cc
     cancelled_read_test.cc
     client_versions_test.cc
     dispatch_test.cc
@@ -12,5 +11,8 @@ etcdd_test(NAME rpc_test
     retry_pacer_test.cc
     validation_test.cc
   DEPENDS etcdd_fake_call etcdd_proto etcdd_rpc etcdd_test_support)
+etcdd_test(NAME rpc_memory_test
+  SOURCES bounded_read_test.cc memory_property_test.cc txn_cost_test.cc
+  DEPENDS etcdd_fake_call etcdd_proto etcdd_rpc etcdd_test_support)
 
-etcdd_core_suite(TESTS rpc_test)
+etcdd_core_suite(TESTS rpc_memory_test rpc_test)

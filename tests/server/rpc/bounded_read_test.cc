@@ -55,7 +55,7 @@ class BoundedReadTest : public AuthServiceTest {
 
   void LeaveUnread(int64_t mebibytes) {
     member_.clients.unread_text.Set(static_cast<size_t>(mebibytes << 20));
-    member_.clock.AdvanceBy(kReadAdmissionInterval);
+    member_.clock.AdvanceBy(kAdmissionInterval);
   }
   // The request waits while clients hold all memory, and has read little by then.
   template <typename Reply>

@@ -1,0 +1,110 @@
+#include "server/rpc/txn_cost.h"
+
+#include <algorithm>
+#include <string>
+
+#include "proto/parse.h"
+#include "proto/rpc.pb.h"
+#include "server/apply/txn.h"
+#include "server/rpc/request_keys.h"
+
+namespace etcdd::rpc {
+namespace {
+
+using etcdserverpb::RequestOp;
+using etcdserverpb::TxnRequest;
+
+// An object's place in a list that doubles, or what the allocator adds to it.
+constexpr uint64_t kOverheadBytes = 16;
+// An operation's place in the list of responses, which doubles, and a short response.
+constexpr uint64_t kResponseBytes = 3 * sizeof(base::Reply);
+// A write's record, and its places in the index's journal and in the batch.
+constexpr uint64_t kChangeBytes = 300;
+// The outcome of a nested Txn's compares, in a list that doubles.
+constexpr uint64_t kDecisionBytes = 120;
+// A read that apply leaves to a reader, and the place for its pairs.
+constexpr uint64_t kLateReadBytes = sizeof(apply::LatePairs) + 2 * sizeof(base::Reply);
+
+template <typename Message>
+constexpr uint64_t kObjectBytes = sizeof(Message) + kOverheadBytes;
+
+class Walk {
+ public:
+  // Returns what the operations of the costliest path take beside the parsed request.
+  uint64_t Txn(std::string_view txn, int depth) {
+    cost.parsed_bytes += kObjectBytes<TxnRequest>;
+    uint64_t success = 0;
+    uint64_t failure = 0;
+    for (WireField field; depth <= proto::kDepthMax / 2 && TakeField(&txn, &field);) {
+      if (!field.has_bytes) continue;
+      if (field.number == TxnRequest::kCompareFieldNumber) {
+        Leaf(kObjectBytes<etcdserverpb::Compare>, field.bytes);
+      } else if (field.number == TxnRequest::kSuccessFieldNumber) {
+        success += Op(field.bytes, depth);
+      } else if (field.number == TxnRequest::kFailureFieldNumber) {
+        failure += Op(field.bytes, depth);
+      }
+    }
+    return std::max(success, failure);
+  }
+
+  TxnCost cost;
+
+ private:
+  uint64_t Op(std::string_view op, int depth) {
+    cost.parsed_bytes += kObjectBytes<RequestOp>;
+    uint64_t bytes = 0;
+    for (WireField field; TakeField(&op, &field);) {
+      if (!field.has_bytes) continue;
+      if (field.number == RequestOp::kRequestRangeFieldNumber) {
+        Leaf(kObjectBytes<etcdserverpb::RangeRequest>, field.bytes);
+        bytes += kResponseBytes + Read();
+      } else if (field.number == RequestOp::kRequestPutFieldNumber) {
+        bytes += Change<etcdserverpb::PutRequest>(field.bytes);
+      } else if (field.number == RequestOp::kRequestDeleteRangeFieldNumber) {
+        bytes += Change<etcdserverpb::DeleteRangeRequest>(field.bytes);
+      } else if (field.number == RequestOp::kRequestTxnFieldNumber) {
+        cost.writes = true;  // KV-054
+        bytes += kDecisionBytes + Txn(field.bytes, depth + 1);
+      }
+    }
+    return bytes;
+  }
+
+  template <typename Message>
+  uint64_t Change(std::string_view message) {
+    cost.writes = true;
+    const bool reads = Leaf(kObjectBytes<Message>, message, Message::kPrevKvFieldNumber);
+    return kResponseBytes + kChangeBytes + (reads ? Read() : 0);
+  }
+
+  uint64_t Read() {
+    cost.reads = true;
+    return kLateReadBytes;
+  }
+
+  // Counts a message without messages in it. Returns whether it sets the field `flag`.
+  bool Leaf(uint64_t object_bytes, std::string_view message, uint32_t flag = 0) {
+    cost.parsed_bytes += object_bytes + message.size();
+    bool is_set = false;
+    for (WireField field; TakeField(&message, &field);) {
+      if (field.has_bytes) cost.parsed_bytes += kObjectBytes<std::string>;
+      is_set |= field.number == flag && field.value != 0;
+    }
+    return is_set;
+  }
+};
+
+}  // namespace
+
+TxnCost CostOfTxn(std::string_view body) {
+  Walk walk;
+  const uint64_t work_bytes = walk.Txn(body, 0);
+  TxnCost cost = walk.cost;
+  // A write's reads are copied for a trial (member/requests/writes.h).
+  const uint64_t copies = cost.writes && cost.reads ? 2 : 1;
+  cost.peak_bytes = copies * cost.parsed_bytes + work_bytes;
+  return cost;
+}
+
+}  // namespace etcdd::rpc

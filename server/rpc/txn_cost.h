@@ -1,0 +1,26 @@
+#pragma once
+
+// The memory that a Txn takes once it is parsed, estimated from its bytes. The pairs in its answer
+// are not included (member/admission/read_admission.h).
+//
+// Thread-safe.
+
+#include <cstdint>
+#include <string_view>
+
+namespace etcdd::rpc {
+
+struct TxnCost {
+  uint64_t parsed_bytes = 0;  // of one parsed copy
+  uint64_t peak_bytes = 0;    // with what it takes to check it and to carry it out
+  bool writes = false;        // as !IsReadOnlyTxn
+  bool reads = false;         // its answer may have pairs
+
+  // Whether the parsed request may still exist while the answer waits for a reader.
+  bool stays_parsed() const { return reads || !writes; }
+};
+
+// Allocates nothing. It ignores the bytes from a malformed field on, as no parser gets further.
+TxnCost CostOfTxn(std::string_view body);
+
+}  // namespace etcdd::rpc

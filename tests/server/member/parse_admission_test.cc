@@ -1,0 +1,145 @@
+// Txns book their memory before they are parsed.
+
+#include "server/member/admission/parse_admission.h"
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "gtest/gtest.h"
+#include "server/base/api_error.h"
+#include "tests/support/fake_clock.h"
+
+namespace etcdd::server {
+namespace {
+
+using Stage = ParseAdmission::Stage;
+
+// Bookings share 40 MB.
+class ParseAdmissionTest : public ::testing::Test {
+ protected:
+  static constexpr int64_t kMB = 1'000'000;
+  static constexpr absl::Duration kTimeout = absl::Seconds(7);
+
+  struct Txn {
+    std::shared_ptr<ParseAdmission::Booking> booking;
+    absl::Status status;
+  };
+  using TxnPointer = std::shared_ptr<Txn>;
+
+  TxnPointer Ask(uint64_t bytes, bool is_wide = true) {
+    auto txn = std::make_shared<Txn>();
+    admission_->Ask(nullptr, bytes, is_wide, [txn](auto booking) {
+      txn->status = booking.status();
+      if (booking.ok()) txn->booking = *std::move(booking);
+    });
+    return txn;
+  }
+  void Wait() { clock_.AdvanceBy(kAdmissionInterval); }
+
+  bool is_applying_ = false;
+  testing::FakeClock clock_;
+  testing::FakeStrand strand_{&clock_};
+  base::ClientMemory clients_{{.open_bytes_max = 80 * kMB, .reserve_bytes = 16 * kMB}};
+  std::unique_ptr<ParseAdmission> admission_ = std::make_unique<ParseAdmission>(
+      &strand_, &clock_, &clients_, kTimeout, [this] { return is_applying_; });
+};
+
+TEST_F(ParseAdmissionTest, ProposedTxnsShareTheMemoryOfTheLargest) {
+  std::vector<TxnPointer> txns(100);
+  for (TxnPointer& txn : txns) txn = Ask(15 * kMB);
+  for (const TxnPointer& txn : txns) {
+    ASSERT_NE(txn->booking, nullptr);
+    EXPECT_LE(admission_->bytes(), 30 * kMB);
+    txn->booking->MoveTo(Stage::kProposed);
+    Wait();
+  }
+  EXPECT_EQ(clients_.held(), 15 * kMB);
+  txns.clear();
+  EXPECT_EQ(clients_.held(), 0);
+}
+
+TEST_F(ParseAdmissionTest, ALargeTxnIsNotParsedWhileAnEarlierOneIsApplied) {
+  is_applying_ = true;
+  const TxnPointer first = Ask(10 * kMB);
+  ASSERT_NE(first->booking, nullptr) << "entries of other members do not hold it up";
+  first->booking->MoveTo(Stage::kProposed);
+  EXPECT_NE(Ask(kMB)->booking, nullptr);
+  const TxnPointer second = Ask(10 * kMB);
+  clock_.AdvanceBy(2 * kTimeout);
+  EXPECT_EQ(second->booking, nullptr);
+  is_applying_ = false;
+  Wait();
+  EXPECT_NE(second->booking, nullptr);
+}
+
+TEST_F(ParseAdmissionTest, TheLargestTxnsTakeTheirMemoryOneAfterTheOther) {
+  clients_.open_bytes_max = 4000 * kMB;
+  const TxnPointer first = Ask(50 * kMB);
+  first->booking->MoveTo(Stage::kProposed);
+  EXPECT_NE(Ask(15 * kMB)->booking, nullptr);
+  const TxnPointer second = Ask(50 * kMB);
+  EXPECT_EQ(second->booking, nullptr);
+  first->booking.reset();
+  Wait();
+  EXPECT_NE(second->booking, nullptr);
+}
+
+TEST_F(ParseAdmissionTest, TxnsThatStayParsedWaitForMemoryUntilTheTimeout) {
+  const std::vector txns = {Ask(15 * kMB), Ask(15 * kMB), Ask(15 * kMB)};
+  for (const int number : {0, 1}) {
+    ASSERT_NE(txns[number]->booking, nullptr);
+    txns[number]->booking->MoveTo(Stage::kAnswering);
+    Wait();
+  }
+  EXPECT_EQ(txns[2]->booking, nullptr);
+  clock_.AdvanceBy(kTimeout);
+  EXPECT_EQ(txns[2]->status, MemoryTimeoutError());
+}
+
+TEST_F(ParseAdmissionTest, ATxnLargerThanThePoolRunsAloneAndLeavesRoomForOthers) {
+  clients_.unanswered.Set(20 * kMB);
+  const TxnPointer first = Ask(200 * kMB);
+  const TxnPointer second = Ask(200 * kMB);
+  ASSERT_NE(first->booking, nullptr);
+  EXPECT_EQ(admission_->bytes(), 200 * kMB);
+  EXPECT_EQ(clients_.requests(), 20 * kMB) << "or the sockets would not be read";
+  EXPECT_TRUE(clients_.HasRoom(nullptr, 40 * kMB));
+  EXPECT_NE(Ask(kMB, /*is_wide=*/false)->booking, nullptr);
+  first->booking->MoveTo(Stage::kProposed);
+  Wait();
+  EXPECT_EQ(second->booking, nullptr);
+  first->booking.reset();
+  Wait();
+  EXPECT_NE(second->booking, nullptr);
+}
+
+TEST_F(ParseAdmissionTest, ATxnWaitsForUnreadRepliesAndForCaches) {
+  clients_.unread_text.Set(70 * kMB);
+  const TxnPointer txn = Ask(30 * kMB);
+  EXPECT_EQ(txn->booking, nullptr);
+  clients_.unread_text.Set(0);
+  clients_.resident_bytes_max = 10 * kMB;
+  admission_->SetEvictableBytes(60 * kMB);
+  Wait();
+  EXPECT_EQ(admission_->wanted_bytes(), 30 * kMB);
+  admission_->SetEvictableBytes(40 * kMB);
+  Wait();
+  EXPECT_NE(txn->booking, nullptr);
+  EXPECT_LT(clients_.held(), clients_.resident_bytes_max);
+}
+
+TEST_F(ParseAdmissionTest, NarrowTxnsAreBoundedToo) {
+  std::vector<TxnPointer> txns(100);
+  for (TxnPointer& txn : txns) txn = Ask(kMB, /*is_wide=*/false);
+  EXPECT_EQ(admission_->bytes(), 40 * kMB);
+  admission_->Stop(base::ApiError(base::ErrorId::kStopped));
+  EXPECT_TRUE(base::IsApiError(txns.back()->status, base::ErrorId::kStopped));
+  // A booking may end after the admission.
+  admission_.reset();
+  EXPECT_EQ(clients_.held(), 0);
+  Wait();
+}
+
+}  // namespace
+}  // namespace etcdd::server

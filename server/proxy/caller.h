@@ -4,13 +4,11 @@
 //
 // Confined to the loop.
 
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "server/base/retry_elsewhere.h"
 #include "server/rpc/call.h"
 
 namespace etcdd::proxy {
@@ -27,16 +25,6 @@ inline Metadata MetadataOf(const rpc::CallContext& context) {
     if (value.has_value()) metadata.emplace_back(name, *value);
   }
   return metadata;
-}
-
-// What a member's metrics show for a client that is not etcd's Go client.
-inline constexpr std::string_view kUnknownClientVersion = "unknown";
-
-// A member that is cut off or stalled holds a request for seconds, and then fails it. With this
-// field, it refuses the request at once, as it does for etcd's Go client (ADR 0038). The proxy can
-// then take another member.
-inline void AskForEarlyRefusal(std::optional<std::string_view> client_version, Metadata* metadata) {
-  metadata->emplace_back(base::kClientVersionKey, client_version.value_or(kUnknownClientVersion));
 }
 
 inline bool HasToken(const Metadata& metadata) {

@@ -37,11 +37,21 @@ std::vector<KeyRange> WritesOf(const rpc::Method& method, const std::string& bod
   return writes;
 }
 
-// Who asks, and what.
-std::string QuestionOf(const Metadata& metadata, const std::string& body) {
+// Who asks, and what. Every reply is good enough for a serializable read of the same.
+std::string QuestionOf(const rpc::Call& call, etcdserverpb::RangeRequest request) {
   std::string question;
-  for (const auto& [name, value] : metadata) absl::StrAppend(&question, value, "\n");
-  return question + body;
+  for (const auto& [name, value] : MetadataOf(call)) absl::StrAppend(&question, value, "\n");
+  request.set_serializable(true);
+  request.AppendToString(&question);
+  return question;
+}
+
+// The request as its member got it. It is made anew for the answer, so that a waiting call needs no
+// further copy. Requires: `space` has accepted it before.
+std::string SentBodyOf(const KeySpace& space, const rpc::Call& call) {
+  std::string body(call.request());
+  space.EnterRequest(call.method(), &body);
+  return body;
 }
 
 // The header of a reply; empty where there is none.
@@ -146,9 +156,10 @@ void GrpcProxy::Dispatch(std::shared_ptr<rpc::Call> call) {
   }
   if (!space_->EnterRequest(method, &body)) return call->Finish(MalformedRequest(), {});
   if (method == "/etcdserverpb.KV/Range") return Range(std::move(call), std::move(body));
-  Ask(call, body, [this, call, body](absl::Status status, std::string reply) {
+  Ask(call, std::move(body), [this, call](absl::Status status, std::string reply) {
+    const std::string sent = SentBodyOf(*space_, *call);
     const int64_t revision = status.ok() ? HeaderOf(reply).revision() : 0;
-    for (const KeyRange& write : WritesOf(rpc::MethodAt(call->method()), body)) {
+    for (const KeyRange& write : WritesOf(rpc::MethodAt(call->method()), sent)) {
       cache_.OnWrite(write, revision);
     }
     call->Finish(std::move(status), std::move(reply));
@@ -159,33 +170,32 @@ void GrpcProxy::Range(std::shared_ptr<rpc::Call> call, std::string body) {
   etcdserverpb::RangeRequest request;
   if (!request.ParseFromString(body)) return call->Finish(MalformedRequest(), {});
   const bool serializable = request.serializable();
-  // Every reply is good enough for a serializable read of the same.
-  request.set_serializable(true);
-  std::string question = QuestionOf(MetadataOf(*call), request.SerializeAsString());
   if (serializable && !options_.ordered_reads) {
+    const std::string question = QuestionOf(*call, std::move(request));
     if (const std::string* const cached = cache_.Find(question, upstream_->loop().now())) {
       cache_hits_.Add();
       return call->Finish(absl::OkStatus(), *cached);
     }
     cache_misses_.Add();
   }
-  KeyRange range{request.key(), request.range_end()};
   const int64_t known = options_.ordered_reads ? seen_revision_ : cache_.written_revision();
   const int64_t seen = serializable ? known : 0;
-  Ask(call, body,
-      [this, call, request = std::move(request), question = std::move(question),
-       range = std::move(range), seen](absl::Status status, std::string reply) mutable {
-        const int64_t revision = status.ok() ? HeaderOf(reply).revision() : 0;
-        if (status.ok() && revision < seen) {
-          request.set_serializable(false);
-          return RangeAgain(call, request.SerializeAsString(), seen);
-        }
-        if (status.ok() && !options_.ordered_reads) {
-          cache_.Add(std::move(question), std::move(range), reply, revision,
-                     upstream_->loop().now());
-        }
-        call->Finish(std::move(status), std::move(reply));
-      });
+  Ask(call, std::move(body), [this, call, seen](absl::Status status, std::string reply) {
+    if (!status.ok()) return call->Finish(std::move(status), {});
+    etcdserverpb::RangeRequest sent;
+    sent.ParseFromString(SentBodyOf(*space_, *call));
+    const int64_t revision = HeaderOf(reply).revision();
+    if (revision < seen) {
+      sent.set_serializable(false);
+      return RangeAgain(call, sent.SerializeAsString(), seen);
+    }
+    if (!options_.ordered_reads) {
+      KeyRange range{sent.key(), sent.range_end()};
+      cache_.Add(QuestionOf(*call, std::move(sent)), std::move(range), reply, revision,
+                 upstream_->loop().now());
+    }
+    call->Finish(std::move(status), std::move(reply));
+  });
 }
 
 void GrpcProxy::RangeAgain(const std::shared_ptr<rpc::Call>& call, std::string body, int64_t seen) {
@@ -203,9 +213,8 @@ void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,
                     Upstream::Answer answer) {
   const std::string method(call->method());
   RequestStart start{method, MetadataOf(*call), call->deadline()};
-  AskForEarlyRefusal(call->metadata(base::kClientVersionKey), &start.metadata);
-  if (const auto value = call->metadata(base::kWantsReasonKey)) {
-    start.metadata.emplace_back(base::kWantsReasonKey, *value);
+  for (const std::string_view key : {base::kClientVersionKey, {base::kWantsReasonKey}}) {
+    if (const auto value = call->metadata(key)) start.metadata.emplace_back(key, *value);
   }
   // Clients of a Unix socket have no address. Behind a chain of proxies, each adds its part.
   const size_t connection =

@@ -71,7 +71,7 @@ JoinedWatches::JoinedWatches(Upstream* upstream, const KeySpace* space,
       resumes_(resumes),
       progress_timer_([this] { RequestProgress(); }),
       refresh_timer_([this] { Refresh(); }),
-      resume_timer_([this] { Open(); }),
+      resume_timer_([this] { Resume(); }),
       no_leader_timer_([this] { FailClients(base::ApiError(base::ErrorId::kNoLeader)); }) {
   Open();
 }
@@ -100,6 +100,16 @@ void JoinedWatches::Open() {
   for (const auto& [id, shared] : former) {
     CreateAgain(*shared, shared->created ? shared->next_revision : shared->start_revision);
   }
+}
+
+void JoinedWatches::Resume() {
+  Open();
+  if (!shared_.empty()) return;
+  // Only an answer shows that a member has taken the stream, and each creation gets one.
+  auto probe = std::make_unique<SharedWatch>(WatchSpec{std::string(1, '\0'), ""});
+  SharedWatch* const unwanted = probe.get();
+  Create(std::move(probe));
+  Drop(unwanted);
 }
 
 void JoinedWatches::CreateAgain(const SharedWatch& shared, int64_t start_revision) {
@@ -399,13 +409,9 @@ void JoinedWatches::OnStreamProgress(const etcdserverpb::ResponseHeader& header)
 void JoinedWatches::OnEnd(RequestEnd end) {
   request_ = nullptr;
   by_spec_.clear();
-  const bool lost =
-      end.status.ok() || absl::IsUnavailable(end.status) || absl::IsCancelled(end.status);
   if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
-  if (!resumes_ || !lost) return FailClients(end.status);
+  if (!resumes_ || !MayResume(end.status, answered_)) return FailClients(end.status);
   if (base::IsApiError(end.status, base::ErrorId::kNoLeader)) {
-    // The upstream has offered a stream without an answer to all connected members.
-    if (!answered_) return FailClients(end.status);
     no_leader_timer_.Schedule(&upstream_->loop().timers(),
                               upstream_->loop().now() + kOtherLeaderWaitMax);
   }

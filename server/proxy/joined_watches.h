@@ -149,6 +149,7 @@ class JoinedWatches final : private AnswerHandler {
   void OnEnd(RequestEnd end) override;
 
   void Open();
+  void Resume();
   void Create(std::unique_ptr<SharedWatch> shared);
   // The same watch anew, from another revision.
   void CreateAgain(const SharedWatch& shared, int64_t start_revision);

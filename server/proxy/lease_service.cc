@@ -23,7 +23,6 @@ class KeepAliveSession final : public std::enable_shared_from_this<KeepAliveSess
       RequestStart start;
       start.method = "/etcdserverpb.Lease/LeaseKeepAlive";
       start.metadata = metadata_;
-      AskForEarlyRefusal(std::nullopt, &start.metadata);
       joined.renewals = std::make_unique<JoinedRenewals>(service_->upstream_, std::move(start));
     }
     ++joined.clients;
@@ -116,6 +115,8 @@ void JoinedRenewals::OnMessage(std::string_view message) {
   if (pending == pending_.end()) return;
   KeepAliveSession* const client = pending->client;
   pending_.erase(pending);
+  // The next renewal opens a stream that leaves a member without a leader at once.
+  if (pending_.empty() && request_->may_be_held()) request_ = nullptr;
   if (client != nullptr) client->OnRenewed(message);
 }
 
@@ -123,7 +124,7 @@ void JoinedRenewals::OnEnd(RequestEnd end) {
   request_ = nullptr;
   const std::deque<PendingRenewal> pending = std::exchange(pending_, {});
   if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
-  const bool lost = absl::IsUnavailable(end.status) && answered_;
+  const bool lost = answered_ && MayResume(end.status, answered_);
   // A member answers in order: it refused the first one. Where none can serve, all fail.
   const size_t refused = lost ? 0 : absl::IsUnavailable(end.status) ? pending.size() : 1;
   std::set<KeepAliveSession*> failed;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/base/api_error.h"
 #include "server/proxy/caller.h"
 #include "server/proxy/joined_watches.h"
 
@@ -34,6 +33,7 @@ void LongResponse::Hold(bool hold) {
 }
 
 void LongResponse::OnMessage(std::string_view message) {
+  answered_ = true;
   etcdserverpb::WatchResponse response;
   if (!ParseWatchResponse(message, *space_, &response)) return;
   if (response.created() && !response.canceled()) return;
@@ -51,9 +51,7 @@ void LongResponse::OnMessage(std::string_view message) {
 void LongResponse::OnEnd(RequestEnd end) {
   request_ = nullptr;
   if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
-  const bool lost = absl::IsUnavailable(end.status) || absl::IsCancelled(end.status);
-  if (!lost || HasToken(start_.metadata) ||
-      base::IsApiError(end.status, base::ErrorId::kNoLeader)) {
+  if (HasToken(start_.metadata) || !MayResume(end.status, std::exchange(answered_, false))) {
     return receiver_->OnFailed(end.status);
   }
   resume_timer_.Schedule(&upstream_->loop().timers(), upstream_->loop().now() + kResumeDelay);

@@ -56,6 +56,7 @@ class LongResponse final : private AnswerHandler {
   int64_t passed_ = 0;   // events of revision_
   int64_t to_skip_ = 0;  // of these, what the present member has yet to send again
   bool held_ = false;
+  bool answered_ = false;  // on this stream
   std::unique_ptr<Upstream::Request> request_;
   net::Timer resume_timer_;
 };

@@ -13,7 +13,7 @@
 #include "server/base/log.h"
 #include "server/base/retry_elsewhere.h"
 #include "server/base/write_answer.h"
-#include "server/proxy/caller.h"
+#include "server/rpc/proxied_connection.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -32,12 +32,28 @@ void NoticeDeadHost(int fd) {
 }
 
 bool IsOfGoClient(const RequestStart& start) {
-  return std::ranges::any_of(start.metadata, [](const auto& field) {
-    return field.first == base::kClientVersionKey && field.second != kUnknownClientVersion;
-  });
+  return std::ranges::any_of(
+      start.metadata, [](const auto& field) { return field.first == base::kClientVersionKey; });
+}
+
+// By its text, because the code differs between the versions of etcd.
+bool IsFromLearner(const absl::Status& status) {
+  return std::string_view(status.message().data(), status.message().size()) ==
+         base::ApiErrorText(base::ErrorId::kNotSupportedForLearner);
+}
+
+// Members of etcd and of etcdd say `no leader` to a write only before they propose it. A promotion
+// is the exception: the member may have passed it to an earlier leader.
+bool IsRefusedForNoLeader(std::string_view method, const absl::Status& status) {
+  return base::IsApiError(status, base::ErrorId::kNoLeader) && !method.ends_with("/MemberPromote");
 }
 
 }  // namespace
+
+bool MayResume(const absl::Status& status, bool answered) {
+  if (IsFromLearner(status) || base::IsApiError(status, base::ErrorId::kNoLeader)) return answered;
+  return absl::IsUnavailable(status) || absl::IsCancelled(status);
+}
 
 // One endpoint: its connection, and those before it on which requests still run.
 class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
@@ -246,11 +262,15 @@ void Upstream::Request::SendOrWait() {
 void Upstream::Request::SendTo(const Member& member) {
   LeaveQueue();
   timer_.Cancel();
-  std::erase(tried_, member.number());
+  may_be_held_ = std::erase(tried_, member.number()) > 0;
   tried_.push_back(member.number());
   state_ = State::kSent;
   link_ = member.link();
-  id_ = link_->Open(start_, this);
+  RequestStart start = start_;
+  if (!may_be_held_ && !IsOfGoClient(start)) {
+    start.metadata.emplace_back(base::kClientVersionKey, rpc::kProxyClientVersion);
+  }
+  id_ = link_->Open(start, this);
   if (held_) link_->Hold(id_, true);
   for (const std::string& message : messages_) link_->Send(id_, message);
   if (send_closed_) link_->CloseSend(id_);
@@ -291,25 +311,43 @@ void Upstream::Request::OnMessage(std::string_view message) {
   handler_->OnMessage(message);  // may destroy this
 }
 
-bool Upstream::Request::MaySendAgain(const RequestEnd& end) {
+bool Upstream::Request::HasUntriedMember() const {
+  return std::ranges::any_of(upstream_->members_, [this](const auto& member) {
+    return member->IsConnectedAndNotIn(tried_);
+  });
+}
+
+bool Upstream::Request::MaySendAgain(RequestEnd* end) {
   if (!has_all_messages_) return false;
-  if (end.untouched || base::IsRetryElsewhere(end.status)) return true;
-  // The request itself may be what ends the members, so these tries are counted.
-  if (end.lost || base::IsApiError(end.status, base::ErrorId::kStopped)) {
-    return repeatable_ && ++losses_ < std::max<size_t>(upstream_->endpoints(), 2);
+  const absl::Status& status = end->status;
+  const uint64_t sender = tried_.back();
+  learners_.erase(sender);
+  if (end->untouched || base::IsRetryElsewhere(status)) {
+    // The member has not looked at it.
+  } else if (IsFromLearner(status)) {
+    learners_.insert(sender);
+    const auto is_learner = [this](const auto& each) { return learners_.contains(each->number()); };
+    if (std::ranges::all_of(upstream_->members_, is_learner)) return false;
+  } else if (end->lost || base::IsApiError(status, base::ErrorId::kStopped)) {
+    // The request itself may be what ends the members, so these tries are counted.
+    if (!repeatable_ || ++losses_ >= std::max<size_t>(upstream_->endpoints(), 2)) return false;
+  } else if (repeatable_ ? absl::IsUnavailable(status)
+                         : IsRefusedForNoLeader(start_.method, status)) {
+    // The others may have recovered while this member held the request.
+    if (std::exchange(member_error_, status).ok()) tried_ = {sender};
+  } else {
+    return false;
   }
-  // These errors describe one member. The client gets them if no other can be asked.
-  const bool another_may_serve =
-      base::IsApiError(end.status, base::ErrorId::kNotSupportedForLearner) ||
-      (repeatable_ && absl::IsUnavailable(end.status));
-  return another_may_serve && std::ranges::any_of(upstream_->members_, [this](const auto& member) {
-           return member->IsConnectedAndNotIn(tried_);
-         });
+  if (HasUntriedMember()) return true;
+  if (!end->lost) upstream_->WarnOfRefusals(status);
+  if (member_error_.ok()) return true;
+  *end = {member_error_};
+  return false;
 }
 
 void Upstream::Request::OnEnd(RequestEnd end) {
   state_ = State::kOutside;
-  if (!MaySendAgain(end)) {
+  if (!MaySendAgain(&end)) {
     DropMessages();
     return handler_->OnEnd(std::move(end));  // may destroy this
   }
@@ -393,6 +431,13 @@ Upstream::Cancel Upstream::Ask(RequestStart start, std::string message, bool rep
   auto asked = std::make_shared<Unary>(IsOfGoClient(start), std::move(answer));
   asked->Begin(asked, this, std::move(start), std::move(message), repeatable);
   return [asked] { asked->Cancel(); };
+}
+
+void Upstream::WarnOfRefusals(const absl::Status& last) {
+  if (loop().now() - warned_of_refusals_at_ < kRefusalWarningInterval) return;
+  warned_of_refusals_at_ = loop().now();
+  ETCDD_LOG(kWarn, "no connected endpoint can serve a request; run etcddutl doctor on the members",
+            {base::LogField(last)});
 }
 
 void Upstream::OnReady() {

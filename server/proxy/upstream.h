@@ -8,12 +8,17 @@
 // A request that a member may have carried out is sent again only if it is `repeatable`, and never
 // after a part of its answer has arrived.
 //
+// A member that is cut off or stalled is asked to refuse a request at once. Only after all
+// connected members have had the request may one hold it, and answer as it would without a proxy.
+// After an error that describes one member, each other member is asked once more.
+//
 // Confined to the loop.
 
 #include <cstddef>
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,6 +48,12 @@ inline constexpr absl::Duration kResendDelayMax = absl::Milliseconds(500);
 // kWaitingRequestBytes for the state of its call.
 inline constexpr size_t kWaitingBytesMax = 64 << 20;
 inline constexpr size_t kWaitingRequestBytes = 4 << 10;
+// Between two warnings that all connected members refuse requests.
+inline constexpr absl::Duration kRefusalWarningInterval = absl::Seconds(30);
+
+// Whether the owner of a stream that has ended so should continue its work in a new one.
+// `answered`: a message has arrived. Otherwise, the upstream has asked the other members already.
+bool MayResume(const absl::Status& status, bool answered);
 
 class Upstream {
   class Member;
@@ -69,6 +80,8 @@ class Upstream {
     void CloseSend();
     // See GrpcLink::Hold.
     void Hold(bool hold);
+    // Whether its member was allowed to hold it. Such a stream stays there in a later outage, too.
+    bool may_be_held() const { return may_be_held_; }
 
    private:
     friend class Upstream;
@@ -86,7 +99,9 @@ class Upstream {
     void LeaveQueue();
     void RejectIfQueueIsFull();
     void DropMessages();
-    bool MaySendAgain(const RequestEnd& end);
+    // If not, `end` has the status for the handler.
+    bool MaySendAgain(RequestEnd* end);
+    bool HasUntriedMember() const;
     void OnTimer();
     void OnMessage(std::string_view message) override;
     void OnEnd(RequestEnd end) override;
@@ -106,7 +121,11 @@ class Upstream {
     bool send_closed_ = false;
     bool held_ = false;
     std::vector<uint64_t> tried_;  // numbers of the members that have had it, the latest last
-    size_t losses_ = 0;            // members that went away while they had it
+    std::set<uint64_t> learners_;  // those whose latest answer was that they are learners
+    // The latest error that describes one member. It is the answer unless another member serves.
+    absl::Status member_error_;
+    bool may_be_held_ = false;
+    size_t losses_ = 0;  // members that went away while they had it
     absl::Duration resend_delay_ = kResendDelayMin;
     net::Timer timer_;  // while it runs, only a member that has not had the request gets it
   };
@@ -144,6 +163,7 @@ class Upstream {
   // The connected member that comes first in `tried`; null if there is none.
   const Member* FirstConnected(const std::vector<uint64_t>& tried) const;
   void OnReady();
+  void WarnOfRefusals(const absl::Status& last);
 
   net::Dialer* const dialer_;
   const Options options_;
@@ -154,6 +174,7 @@ class Upstream {
   std::list<Request*> waiting_;
   size_t waiting_bytes_ = 0;
   bool reported_full_ = false;  // since a connection was last made
+  absl::Duration warned_of_refusals_at_ = -absl::InfiniteDuration();
   absl::Status last_error_ = absl::UnavailableError("no endpoint is connected");
 };
 

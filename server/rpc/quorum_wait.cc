@@ -6,6 +6,7 @@
 #include "absl/hash/hash.h"
 #include "server/base/api_error.h"
 #include "server/base/retry_elsewhere.h"
+#include "server/rpc/proxied_connection.h"
 #include "server/rpc/request.h"
 
 namespace etcdd::rpc {
@@ -25,6 +26,11 @@ bool AwaitsEvents(const Method& method) {
 }
 
 bool IsKeepAlive(const Method& method) { return method.path.ends_with("/LeaseKeepAlive"); }
+
+// It can repeat every method, and paces its own tries.
+bool IsProxy(const CallContext& call) {
+  return call.is_grpc() && call.metadata(base::kClientVersionKey) == kProxyClientVersion;
+}
 
 // An operator needs these to learn why there is no quorum, and from which member to recover.
 bool ShowsMember(const Method& method) {
@@ -110,7 +116,9 @@ Dispatcher::Connections QuorumWait::connections() const {
 void QuorumWait::Await(const CallContext& call, Need need, Done done) {
   if (!server_->stopped() && Has(need)) return done(absl::OkStatus());
   Client client = call.is_grpc() ? Client::kGrpc : Client::kGateway;
-  if (IsGoClient(call) && base::IsRepeatedByGoClient(call.method())) client = Client::kGo;
+  if (IsProxy(call) || (IsGoClient(call) && base::IsRepeatedByGoClient(call.method()))) {
+    client = Client::kGo;
+  }
   if (need == Need::kOwnLog || call.metadata(base::kWantsReasonKey)) client = Client::kOperator;
   const absl::Duration now = server_->clock().Monotonic();
   absl::Duration wait = server_->options().RequestTimeout();
@@ -123,7 +131,7 @@ void QuorumWait::Await(const CallContext& call, Need need, Done done) {
 
 absl::Duration QuorumWait::WaitOfGoTry(const CallContext& call, absl::Duration now) {
   // Each try at a closed member needs a new connection, which takes a second.
-  if (serving_.is_closed()) return absl::ZeroDuration();
+  if (serving_.is_closed() || IsProxy(call)) return absl::ZeroDuration();
   if (call.admission().route->is_stream) return kGoStreamWait;
   const size_t hash =
       absl::HashOf(call.memory_owner(), call.method(), static_cast<const Call&>(call).request());

@@ -11,6 +11,7 @@ import grpc
 import api
 import member
 from http_pages import fetch, metric
+from process_memory import status_bytes
 from proxies import ProxyTest
 
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
@@ -29,6 +30,7 @@ class MockMember(grpc.GenericRpcHandler):
     def __init__(self, error=None):
         self.error = error
         self.paths = []
+        self.early = []  # for each request, whether it has asked for an early refusal
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(16), [self])
         self.endpoint = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
         self.server.start()
@@ -37,6 +39,7 @@ class MockMember(grpc.GenericRpcHandler):
         path = handler_call_details.method
 
         def answer(requests, context):
+            self.early.append("client-api-version" in dict(context.invocation_metadata()))
             self.paths.append(path)
             if self.error:
                 context.abort(*self.error)
@@ -103,7 +106,7 @@ class ProxyOutageTest(ProxyTest):
     # --- a member refuses
 
     def test_each_kind_of_request_goes_to_the_member_that_serves(self):
-        for error in SENT_AWAY, LEARNER:
+        for error in SENT_AWAY, LEARNER, NO_LEADER:
             with self.subTest(error[1]):
                 refusing, serving = [self.mock(error), self.mock(error)], self.mock()
                 client = self.in_front_of(*refusing, serving)
@@ -119,6 +122,28 @@ class ProxyOutageTest(ProxyTest):
         members[1].error = None
         for reply in replies:
             reply()
+
+    def test_each_kind_of_request_waits_for_the_voter_beside_a_learner(self):
+        learner, voter = self.mock(LEARNER), self.mock()
+        client = self.in_front_of(learner, voter)
+        voter.server.stop(0).wait()
+        self.until("the proxy notices", lambda: "cannot reach" in self.front.log_text())
+        replies = self.begin_each_kind(client)
+        self.until("several rounds", lambda: len(learner.paths) > 3 * len(replies))
+        learner.error = None
+        for reply in replies:
+            reply()
+
+    def test_a_keepalive_stream_that_may_be_held_is_replaced(self):
+        m = self.mock(SENT_AWAY)
+        stream = self.stream(self.in_front_of(m).LeaseKeepAlive, b"")
+        self.until("a second try", lambda: len(m.paths) > 1)
+        m.error = None
+        next(stream)
+        self.assertFalse(m.early[-1])
+        stream.send(b"")
+        next(stream)
+        self.assertTrue(m.early[-1])
 
     def test_a_write_with_an_unknown_result_is_sent_once(self):
         error = UNAVAILABLE, "etcdserver: request timed out"
@@ -136,10 +161,16 @@ class ProxyOutageTest(ProxyTest):
         self.assert_code(*NO_LEADER, next, self.stream(client.Watch, WATCH, REQUIRE_LEADER))
         self.assertEqual([m.paths.count("/etcdserverpb.Watch/Watch") for m in members], [1, 1])
 
+    def test_a_promotion_is_sent_once_although_its_member_has_no_leader(self):
+        members = self.mock(NO_LEADER), self.mock(NO_LEADER)
+        promote = self.in_front_of(*members).MemberPromote
+        self.assert_code(*NO_LEADER, promote, b"", timeout=SECONDS)
+        self.assertEqual(sum(len(m.paths) for m in members), 1)
+
     # --- a member loses its leader
 
-    def leader_lost_at_first_member(self, second_answers):
-        """Returns a watch that requires a leader, after its member has ended it for that reason."""
+    def leader_lost_at_first_member(self, second_answers, error=NO_LEADER):
+        """Returns a watch that requires a leader, after its member has ended it with `error`."""
         lost = threading.Event()
         self.addCleanup(lost.set)
 
@@ -153,7 +184,7 @@ class ProxyOutageTest(ProxyTest):
                     header={"revision": 7}, created=True, watch_id=created.watch_id)
                 if is_first:
                     lost.wait()
-                    context.abort(*NO_LEADER)
+                    context.abort(*error)
                 yield api.message("WatchResponse")(
                     header={"revision": 8}, watch_id=created.watch_id,
                     events=[{"kv": {"key": b"k", "mod_revision": 8}}])
@@ -171,6 +202,27 @@ class ProxyOutageTest(ProxyTest):
         stream = self.leader_lost_at_first_member(second_answers=True)
         self.assertEqual(next(stream).events[0].kv.mod_revision, 8)
 
+    def test_a_watch_goes_on_if_its_member_begins_to_refuse_as_a_learner(self):
+        stream = self.leader_lost_at_first_member(second_answers=True, error=LEARNER)
+        self.assertEqual(next(stream).events[0].kv.mod_revision, 8)
+
+    def test_a_stream_without_watches_goes_on_where_there_is_a_leader(self):
+        alone, *others = self.started(3).members
+        serving = self.mock(SENT_AWAY)
+        client = self.in_front_of(alone, serving)
+        idle = self.stream(client.Watch, WATCH, REQUIRE_LEADER)
+        idle.send(api.WatchRequest(cancel_request={"watch_id": next(idle).watch_id}))
+        self.assertTrue(next(idle).canceled)
+        serving.error = None
+        serving.paths.clear()
+        for m in others:
+            m.kill()
+        self.until("the stream moves", lambda: serving.paths)
+        # This one takes as long as the proxy waits for a member that does not answer.
+        self.assert_code(*NO_LEADER, next, self.leader_lost_at_first_member(second_answers=False))
+        idle.send(WATCH)
+        self.assertTrue(next(idle).created)
+
     def test_a_watch_that_requires_a_leader_ends_if_the_next_member_hangs(self):
         self.assert_code(*NO_LEADER, next, self.leader_lost_at_first_member(second_answers=False))
 
@@ -182,16 +234,39 @@ class ProxyOutageTest(ProxyTest):
             m.kill()
         self.assert_code(*NO_LEADER, next, stream)
 
-    def test_writes_and_keepalives_of_any_client_leave_a_member_without_a_leader(self):
+    def without_quorum(self, *mocks):
+        """A client of a proxy in front of `mocks` and of a member that has lost its leader."""
         alone, *others = self.started(3).members
-        serving = self.mock()
-        client = self.in_front_of(alone, serving)
+        client = self.in_front_of(alone, *mocks)
         for m in others:
             m.kill()
-        self.until("the leader is lost", lambda: not self.clients[alone].status().leader)
+        self.until("the leader is lost", lambda: "cannot serve" in alone.log_text())
+        return alone, client
+
+    def test_without_a_quorum_each_client_gets_the_answer_of_the_member(self):
+        _, client = self.without_quorum()
+        puts = [client.Put.future(api.PutRequest(key=b"k"), timeout=t) for t in (None, SECONDS)]
+        keepalive = self.stream(client.LeaseKeepAlive, b"")
+        for put in puts:
+            self.addCleanup(put.cancel)
+            self.assert_code(*NO_LEADER, put.result, member.PATIENCE_SECONDS)
+        self.assert_code(*NO_LEADER, next, keepalive)
+        self.assertIn("no connected endpoint can serve", self.front.log_text())
+
+    def test_requests_of_any_client_leave_a_member_without_a_leader(self):
+        serving = self.mock()
+        alone, client = self.without_quorum(serving)
+        for metadata in None, None, REQUIRE_LEADER, REQUIRE_LEADER:
+            client.Put(api.PutRequest(key=b"k"), timeout=SECONDS, metadata=metadata)
+        self.assertEqual(serving.paths, ["/etcdserverpb.KV/Put"] * 4)
         for _ in range(2):
-            client.put(b"k", b"v")
-        self.assertEqual(serving.paths, ["/etcdserverpb.KV/Put"] * 2)
+            next(client.RangeStream(api.RangeRequest(key=b"k"), timeout=SECONDS))
+        self.assertTrue(all(serving.early))
+        # The member refuses such a list. One that it holds ends with `no leader`.
+        with self.assertRaises(grpc.RpcError) as refused:
+            next(self.clients[alone].RangeStream(api.RangeRequest(key=b"k"), timeout=SECONDS,
+                                                 metadata=(("client-api-version", "unknown"),)))
+        self.assertNotIn("no leader", refused.exception.details())
         for number in range(2):  # a stream of its own for each token
             next(self.stream(client.LeaseKeepAlive, b"", (("token", str(number)),)))
 
@@ -231,17 +306,25 @@ class ProxyOutageTest(ProxyTest):
         self.assertEqual(client.put(b"k", b"").header.revision, 2)
 
     def test_calls_beyond_the_bound_are_refused_and_the_others_succeed(self):
+        for method, request in (("Range", api.RangeRequest(key=bytes(100_000))),
+                                ("DeleteRange", api.DeleteRangeRequest(key=bytes(100_000)))):
+            with self.subTest(method):
+                self.exceed_the_bound(method, request)
+
+    def exceed_the_bound(self, method, request):
         m = self.member().start()
         self.in_front_of(m)
         self.kill(m)
         # Flow control would hold back longer requests, and more than 16 MiB of one connection.
         clients = [self.enterContext(api.Client(self.front.address)) for _ in range(7)]
-        request = api.RangeRequest(key=bytes(100_000))
-        calls = [client.Range.future(request, timeout=SECONDS) for client in clients * 100]
+        idle = status_bytes(self.front.process.pid, "RssAnon")
+        calls = [getattr(each, method).future(request, timeout=SECONDS) for each in clients * 100]
         self.until("each waits or has failed",
                    lambda: sum(call.done() for call in calls) + self.waiting() == len(calls))
         waiting = self.waiting()
         self.assertAlmostEqual(waiting, (64 << 20) / (100_000 + 4096), delta=5)
+        # Each request is there as it has arrived, and as it will be sent.
+        self.assertLess(status_bytes(self.front.process.pid, "RssAnon") - idle, 2.6 * (64 << 20))
         self.until("a warning", lambda: "too many requests wait" in self.front.log_text())
         m.start()
         self.assertEqual([call.code() for call in calls if call.exception()],

@@ -243,14 +243,22 @@ TEST_F(UpstreamTest, AnErrorOfOneMemberIsPassedOnUnlessAnotherMayServeWithoutHar
   using base::ErrorId;
   Connect({Start(), Start(), Start(), Vacant()});
   Until([&] { return upstream_->connected().size() == 3; });
-  for (const ErrorId id : {ErrorId::kNoLeader, ErrorId::kTimeout}) {
-    EXPECT_EQ(TriesUntilItFails(base::ApiError(id), /*repeatable=*/false), 1);
-    EXPECT_EQ(TriesUntilItFails(base::ApiError(id), /*repeatable=*/true), 3);
-  }
+  EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kNoLeader), /*repeatable=*/false), 3);
+  EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kNoLeader), /*repeatable=*/true), 3);
+  EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kTimeout), /*repeatable=*/false), 1);
+  EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kTimeout), /*repeatable=*/true), 3);
   EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kStopped), /*repeatable=*/false), 1);
   EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kStopped), /*repeatable=*/true), 4);
-  EXPECT_EQ(TriesUntilItFails(base::ApiError(ErrorId::kNotSupportedForLearner), false), 3);
   EXPECT_EQ(TriesUntilItFails(absl::NotFoundError("of the cluster"), /*repeatable=*/true), 1);
+}
+
+TEST_F(UpstreamTest, TheErrorOfALearnerIsPassedOnIfEveryEndpointSaysIt) {
+  Connect({Start(), Start()});
+  const absl::Status error = base::ApiError(base::ErrorId::kNotSupportedForLearner);
+  Until([&] { return upstream_->connected().size() == 2; });
+  EXPECT_EQ(TriesUntilItFails(error, /*repeatable=*/false), 2);
+  // The code of etcd 3.4.
+  EXPECT_EQ(TriesUntilItFails(absl::UnavailableError(error.message()), /*repeatable=*/false), 2);
 }
 
 TEST_F(UpstreamTest, AStreamWhoseAnswerHasBegunIsNotSentAgain) {

@@ -16,26 +16,33 @@ import (
 //
 // A failed request may or may not have happened. Without it the model explains fewer histories, so
 // the removal cannot hide a violation.
-func dropIneffective(reports []report.ClientReport, persisted []model.EtcdRequest) error {
+//
+// It returns the persisted requests without the removed ones. etcd's checker takes a key that
+// clients have deleted once to be deleted once in the WAL, so both sides must lose the same.
+func dropIneffective(reports []report.ClientReport,
+	persisted []model.EtcdRequest) ([]model.EtcdRequest, error) {
 	state, err := model.NewReplay(persisted).StateForRevision(1)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	hasWritten := map[string]bool{}
+	// The requests that have changed a key or were answered.
+	matters := map[string]bool{}
 	// How often the WAL has each request beyond the times that it was answered.
 	unanswered := map[string]int{}
 	for _, request := range persisted {
 		unanswered[describe(request)]++
 		next, _ := state.Step(request)
 		if next.Revision != state.Revision {
-			hasWritten[describe(request)] = true
+			matters[describe(request)] = true
 		}
 		state = next
 	}
 	for _, client := range reports {
 		for _, operation := range client.KeyValue {
 			if !hasFailed(operation) {
-				unanswered[describe(operation.Input.(model.EtcdRequest))]--
+				text := describe(operation.Input.(model.EtcdRequest))
+				unanswered[text]--
+				matters[text] = true
 			}
 		}
 	}
@@ -49,14 +56,16 @@ func dropIneffective(reports []report.ClientReport, persisted []model.EtcdReques
 		case model.LeaseRevoke:
 			return unanswered[describe(request)] == 0
 		case model.Txn:
-			return unanswered[describe(request)] == 0 || !hasWritten[describe(request)]
+			return unanswered[describe(request)] == 0 || !matters[describe(request)]
 		}
 		return false
 	}
 	for i := range reports {
 		reports[i].KeyValue = slices.DeleteFunc(reports[i].KeyValue, isIneffective)
 	}
-	return nil
+	return slices.DeleteFunc(persisted, func(request model.EtcdRequest) bool {
+		return request.Type == model.Txn && !matters[describe(request)]
+	}), nil
 }
 
 func hasFailed(operation porcupine.Operation) bool {

@@ -44,7 +44,7 @@ func judge(folder, timeout string) error {
 		return err
 	}
 	found := count(reports)
-	if err := dropIneffective(reports, persisted); err != nil {
+	if persisted, err = dropIneffective(reports, persisted); err != nil {
 		return err
 	}
 	result := validate.ValidateAndReturnVisualize(log,

@@ -68,6 +68,7 @@ define install_missing
 endef
 
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
+.PHONY: test-kubernetes
 .PHONY: lint test-unit test-all test-long test-ecosystem deps deps-test build server release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz reference
 .PHONY: compile-commands compile-alone sanitize-build deps-go test-outside-ci test-in-arm64
@@ -92,6 +93,7 @@ help:
 	@echo 'make image     the container image etcdd:$(VERSION)'
 	@echo 'make lint      the usual linters on newer files'
 	@echo 'make compile-commands  compile_commands.json with every source, for clangd'
+	@echo 'make test-kubernetes  the conformance tests of Kubernetes that need no kubelet'
 	@echo 'make test-guests  the packages and tarballs in virtual machines (tests/guests/README.md)'
 	@echo 'make test-robustness  etcd'"'"'s own checker judges histories with faults; needs root'
 	@echo 'make test-outside-ci  hours: slow tests, ecosystem, mutation, arm64, tarballs, guests'
@@ -327,7 +329,7 @@ compile-alone: deps-test compile-commands
 # The tests that .ci/run leaves out. A part that fails does not stop the others.
 test-outside-ci: build
 	$(MAKE) --no-print-directory --keep-going -j1 test-slow test-ecosystem mutation test-in-arm64 \
-	  test-robustness test-dist test-guests compile-alone
+	  test-robustness test-kubernetes test-dist test-guests compile-alone
 
 # The long forms of tests, and tests that depend on the machine's speed.
 test-slow: build deps-go
@@ -347,6 +349,10 @@ test-robustness: deps-test deps-go
 test-guests: build package dist deps-go
 	$(call install_missing,$(call listed,packages-guests.txt))
 	@$(REPORT) release '-j 1 -L guests'
+
+# Kubernetes' conformance tests that need no kubelet, with etcd and with etcdd.
+test-kubernetes: deps-test deps-go server
+	tests/e2e/run.py tests/ecosystem/kubernetes/conformance_test.py
 
 # Breaks raft/ rule by rule: would its tests notice?
 mutation: deps-test

@@ -77,9 +77,9 @@ def go_program(name, *flags, **place):
     return _go(name, "build", *flags, **place)
 
 
-def go_test_program(name):
-    """The program of the tests in go/NAME."""
-    return _go(name, "test", "-c")
+def go_test_program(name, *flags, **place):
+    """The program of the tests in go/NAME, or in the `package` of another `module`."""
+    return _go(name, "test", "-c", *flags, **place)
 
 
 def go_tests(name):

@@ -21,7 +21,8 @@ _CONTROLLERS = ("namespace,garbagecollector,deployment,replicaset,serviceaccount
                 "root-ca-cert-publisher,endpoint,endpointslice,persistentvolume-binder,"
                 "pvc-protection,pv-protection")
 _PACKAGES = {"informer": "./informer", "coredns": "./coredns", "helm": "helm.sh/helm/v4/cmd/helm",
-             "crictl": "sigs.k8s.io/cri-tools/cmd/crictl"}
+             "crictl": "sigs.k8s.io/cri-tools/cmd/crictl",
+             "e2e.test": "k8s.io/kubernetes/test/e2e", "ginkgo": "github.com/onsi/ginkgo/v2/ginkgo"}
 VERSION = "v1.37.2"
 
 
@@ -29,7 +30,8 @@ VERSION = "v1.37.2"
 def program(name):
     # Without optimisation they compile sooner. Helm and kubeadm check versions.
     stamps = {"gitVersion": VERSION, "gitMajor": "1", "gitMinor": VERSION.split(".")[1]}
-    return ground.go_program(
+    build = ground.go_test_program if name.endswith(".test") else ground.go_program
+    return build(
         name, "-gcflags=k8s.io/...=-N -l -dwarf=false",
         "-ldflags=-s -w" + "".join(f" -X k8s.io/component-base/version.{key}={value}"
                                    for key, value in stamps.items()),

@@ -56,7 +56,9 @@ class Run:
     def not_passed(self):
         """Waits for the end. Returns {name: "failed", "skipped", "missing" or the like}."""
         code = self._process.wait()
-        assert self._report.exists(), f"the tests wrote no report; see {self.log}"
+        if not self._report.exists():
+            print("\na test process has crashed and left no report, so all tests count as failed")
+            return dict.fromkeys(self._names, "failed")
         states = {test.get("name").removeprefix("[It] "): test.get("status")
                   for test in ElementTree.parse(self._report).iter("testcase")}
         bad = {name: states.get(name, "missing") for name in self._names

@@ -22,16 +22,11 @@ namespace {
 // idle member does not write what it may never use.
 constexpr uint64_t kPrewriteNextPart = 4;
 constexpr uint64_t kPrewriteAheadBytes = 1 << 20;
-// A Save that goes beyond the end of a segment needs free space. Without that, a segment leaves
-// this part unused, if the prepared one has more.
+// About so much of a segment may stay unused, because the next Save did not fit into it.
 constexpr uint64_t kUnusedPart = 16;
-
-bool IsCutDue(const Options& options, uint64_t position, const SegmentPipeline& pipeline) {
-  if (position >= options.segment_bytes) return true;
-  const uint64_t unused = options.segment_bytes / kUnusedPart;
-  return position >= options.segment_bytes - unused && options.disk_free_bytes != nullptr &&
-         options.disk_free_bytes() < 2 * unused && pipeline.preallocated_end() > unused;
-}
+// More than a record takes beside its data, and than the records that may follow a Save.
+constexpr uint64_t kRecordOverheadBytesMax = 64;
+constexpr uint64_t kTrailingBytesMax = 1024;
 
 }  // namespace
 
@@ -165,7 +160,7 @@ absl::StatusOr<bool> Wal::Save(const HardState& hard_state, absl::Span<const Ent
   if (!entries.empty()) last_index_ = entries.back().index;
   if (save_state) hard_state_ = hard_state;
 
-  if (IsCutDue(options_, position_, *pipeline_)) {
+  if (position_ >= options_.segment_bytes) {
     if (absl::Status status = Cut(); !status.ok()) return Poison(std::move(status));
     return false;
   }
@@ -174,6 +169,18 @@ absl::StatusOr<bool> Wal::Save(const HardState& hard_state, absl::Span<const Ent
     pipeline_->Prewrite();
   }
   return needs_sync;
+}
+
+absl::Status Wal::MakeRoom(absl::Span<const EntryView> entries) {
+  ETCDD_RETURN_IF_ERROR(failed_);
+  uint64_t bytes = kTrailingBytesMax;
+  for (const EntryView& entry : entries) bytes += entry.data.size() + kRecordOverheadBytesMax;
+  if (position_ + bytes <= options_.segment_bytes || position_ < options_.segment_bytes / 2 ||
+      pipeline_->preallocated_end() < bytes) {
+    return absl::OkStatus();
+  }
+  const absl::Status status = Cut();
+  return status.ok() ? status : Poison(status);
 }
 
 Place Wal::end() const {

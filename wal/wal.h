@@ -122,6 +122,10 @@ class Wal {
   // type 1 or 2 without data; a hard state whose term or commit goes back.
   absl::StatusOr<bool> Save(const HardState& hard_state, absl::Span<const EntryView> entries);
 
+  // Cuts the segment early if a Save of `entries` would extend its file, and would fit into the
+  // prepared one. Such a Save needs free space, which may be gone at any moment.
+  absl::Status MakeRoom(absl::Span<const EntryView> entries);
+
   // Where the next Save begins to write; its entries can be read back from there while the log is
   // in use (entry_reader.h).
   Place end() const;

@@ -119,6 +119,7 @@ absl::Status WalWriter::SaveAppend(const raft::Message& append, Job& job) {
           {static_cast<int32_t>(entry.type), entry.term, entry.index, entry.data.view()});
       bytes += entry.data.size();
     }
+    ETCDD_RETURN_IF_ERROR(wal_->MakeRoom(views));
     if (!views.empty()) {
       const wal::Place place = wal_->end();
       if (tail_ == nullptr || tail_->name != place.segment) tail_ = storage_->Open(place.segment);

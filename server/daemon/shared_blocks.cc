@@ -13,7 +13,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "absl/time/time.h"
 #include "server/base/disk/disk_budget.h"
@@ -22,6 +21,8 @@
 #include "server/base/disk/volume.h"
 #include "server/base/file_system.h"
 #include "server/base/seccomp.h"
+#include "wal/segment.h"
+#include "wal/synced_end.h"
 
 namespace etcdd::server {
 namespace {
@@ -47,13 +48,14 @@ std::optional<fiemap_extent> NextExtent(int fd, uint64_t offset) {
   return map->fm_extents[0];
 }
 
-// Returns false if shared blocks are left. A file that is gone has none.
-bool Unshare(const std::string& path) {
+// Returns false if shared blocks are left behind `offset`. A file that is gone has none.
+bool Unshare(const std::string& path, uint64_t offset) {
+  if (!IsOnXfs(path)) return true;
   const auto opened = base::NewPosixFileSystem()->Open(path, base::OpenMode::kReadWrite);
   const auto* const file = opened.ok() ? dynamic_cast<base::SystemFile*>(opened->get()) : nullptr;
   if (file == nullptr) return true;
   const int fd = file->descriptor();
-  for (uint64_t offset = 0; const auto extent = NextExtent(fd, offset);) {
+  while (const auto extent = NextExtent(fd, offset)) {
     const uint64_t begin = std::max<uint64_t>(offset, extent->fe_logical);
     offset = extent->fe_logical + extent->fe_length;
     if ((extent->fe_flags & FIEMAP_EXTENT_SHARED) == 0) continue;
@@ -68,26 +70,18 @@ bool Unshare(const std::string& path) {
   return true;
 }
 
-// The note of the synced end, the last segment, and the prepared one.
-std::vector<std::string> FilesToBeWritten(const DataDir& dir) {
-  std::vector<std::string> paths = {dir.WalEndFile()};
-  const auto names = base::NewPosixFileSystem()->List(dir.WalDir());
-  std::string last;
-  for (const std::string& name : names.value_or(std::vector<std::string>())) {
-    if (name.ends_with(".wal")) last = std::max(last, name);
-  }
-  for (const std::string& name : {last, std::string("0.tmp"), std::string("1.tmp")}) {
-    paths.push_back(base::JoinPath(dir.WalDir(), name));
-  }
-  return paths;
-}
-
 bool UnshareAll(const DataDir& dir) {
   if (!IsOnXfs(dir.WalDir()) && !IsOnXfs(dir.SnapDir())) return true;
   if (!base::MayCall(SYS_ioctl) || !base::MayCall(SYS_fallocate)) return true;
-  return std::ranges::all_of(FilesToBeWritten(dir), [](const std::string& path) {
-    return !IsOnXfs(path) || Unshare(path);
-  });
+  const auto end =
+      wal::ReadSyncedEnd(*base::NewPosixFileSystem(), dir.WalEndFile()).value_or(std::nullopt);
+  const auto in_wal = [&dir](const std::string& name) {
+    return base::JoinPath(dir.WalDir(), name);
+  };
+  // Records are not written again, so they can stay shared.
+  return Unshare(dir.WalEndFile(), 0) &&
+         (!end || Unshare(in_wal(wal::FormatSegmentName(end->place.segment)), end->place.offset)) &&
+         Unshare(in_wal("0.tmp"), 0) && Unshare(in_wal("1.tmp"), 0);
 }
 
 }  // namespace

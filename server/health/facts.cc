@@ -23,6 +23,7 @@ MemberFacts FactsFromReply(const v1::MemberOverview& member, uint64_t due_index)
   facts.quota_bytes = vitals.quota_bytes();
   facts.memory_limit_bytes = vitals.memory_limit_bytes();
   facts.cannot_serve = vitals.cannot_serve() || vitals.disk_is_stalled() || vitals.disk_is_full();
+  facts.takes_deletes = member.is_reachable() && !vitals.cannot_serve();
   facts.is_behind = facts.reports_faults && vitals.applied_index() < due_index;
   facts.disk_is_stalled = vitals.disk_is_stalled();
   facts.disk_is_slow = vitals.disk_is_slow();

@@ -31,6 +31,7 @@ struct MemberFacts {
   uint64_t quota_bytes = 0;         // 0: none
   uint64_t memory_limit_bytes = 0;  // 0: none
   bool cannot_serve = false;        // or only reads and deletes, because its disk is full
+  bool takes_deletes = false;
   bool is_behind = false;
   bool has_corruption_alarm = false;
   bool disk_is_stalled = false;

@@ -321,6 +321,25 @@ TEST_F(SpaceScenario, AFullFollowersAlarmEndsWhenTheOtherVoterIsBack) {
   Finish();
 }
 
+TEST_F(SpaceScenario, AVoterThatIsBehindOnAFullDiskDoesNotCountAsStoring) {
+  Start(3, LongLogs);
+  SimMember* const leader = Leader();
+  SimMember* const behind = Follower(0);
+  SimMember* const full = Follower(1);
+  Put(leader, "old", "v");
+  behind->disk().Fill({.memtable_bytes_max = 1 << 20});
+  Slow(behind, 1);
+  PutOneByOne(leader, 100);
+  RunFor(absl::Seconds(5));
+  FillDisk(full);
+  RunFor(absl::Milliseconds(200));
+  SendPuts(leader, 3);
+  RunFor(absl::Seconds(10));
+  EXPECT_TRUE(HasAlarm());
+  Delete(leader, "old");
+  Finish();
+}
+
 TEST_F(SpaceScenario, AFullQuorumRaisesTheAlarmAndTakesDeletes) {
   for (const bool with_leader : {false, true}) {
     Start(3, LongLogs);

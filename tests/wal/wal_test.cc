@@ -511,12 +511,13 @@ class ShortDiskTest : public LogTest {
 TEST_F(ShortDiskTest, AppendsNeedNoSpaceUntilBothSegmentsAreUsedUp) {
   Create();
   EXPECT_EQ(PreallocatedEndOfLog(), 2 * segment_bytes_ - 4096);
-  free_bytes_ = 0;
   fs_.SetCapacity(fs_.used_bytes());
   uint64_t index = 0;
   while (wal_->preallocation().left_bytes > 1024) {
     ++index;
-    ASSERT_NO_FATAL_FAILURE(SaveAndSync({1, 7, 0}, MakeEntries(index, index, 1, 900)));
+    const auto entries = MakeEntries(index, index, 1, 900);
+    ASSERT_EQ(wal_->MakeRoom(Views(entries)), absl::OkStatus());
+    ASSERT_NO_FATAL_FAILURE(SaveAndSync({1, 7, 0}, entries));
   }
   EXPECT_EQ(Segments().size(), 2u);
   EXPECT_EQ(PreallocatedEndOfLog(), segment_bytes_);

@@ -55,7 +55,7 @@ void DiskGuard::OnTick() {
   status_.overdraft_bytes -= lent_bytes_ - std::min(lent_bytes_, throttle.allowed_bytes());
   MoveTo(NextDiskStatus(status_, Facts()));
   if (RefusesWaitingPuts(status_.state, Facts())) RefuseWaitingPuts();
-  if (ShouldRestart(status_.state, Facts())) {
+  if (ShouldRestart(status_, Facts())) {
     parts_.restart(absl::ResourceExhaustedError(
         "the memtables are full, and their flush needs the space of the preallocated WAL: No space "
         "left on device"));
@@ -165,7 +165,7 @@ DiskFacts DiskGuard::Facts() const {
 }
 
 std::string DiskGuard::DescribeDisk() const {
-  const LackingBytes lacking = FindLackingBytes(status_, space_);
+  const LackingBytes lacking = FindLackingBytes(status_, Facts());
   const auto in_megabytes = [](uint64_t bytes) {
     return absl::StrCat((bytes + kMegabyte - 1) / kMegabyte, " MB");
   };

@@ -88,6 +88,11 @@ DiskState NextDiskState(const DiskStatus& status, const DiskFacts& facts) {
   return has_lasted ? kOutOfSpace : kShort;
 }
 
+// Whether the overview shows who else was full when this member's state began.
+bool KnowsOthers(const DiskStatus& status, const DiskFacts& facts) {
+  return facts.now - status.since > kSpaceAwaited + facts.overview_interval;
+}
+
 uint64_t UsableOverdraftBytes(const DiskStatus& status, const DiskFacts& facts) {
   const uint64_t spare = Beyond(status.overdraft_bytes, status.overdraft_kept_bytes);
   // Only the log can tell another member that its put is refused.
@@ -95,9 +100,8 @@ uint64_t UsableOverdraftBytes(const DiskStatus& status, const DiskFacts& facts) 
   if (DecideAlarm(status, facts) != AlarmNeed::kNone) return status.overdraft_bytes;
   // A member that is not needed follows too, since a delete may come soon. But first the overview
   // must show who else is full. Otherwise the cluster may commit new puts with this overdraft.
-  const bool knows_others = facts.now - status.since > kSpaceAwaited + facts.overview_interval;
-  return knows_others && base::DivideDisk(LeastFreeBytes(facts.space)).follows_when_full ? spare
-                                                                                         : 0;
+  const bool has_space_to_follow = base::DivideDisk(LeastFreeBytes(facts.space)).follows_when_full;
+  return has_space_to_follow && KnowsOthers(status, facts) ? spare : 0;
 }
 
 }  // namespace
@@ -117,10 +121,12 @@ VoterFacts SummarizeVoters(const ClusterFacts& cluster, uint64_t own_id) {
     const bool is_out_of_space = each.disk_is_out_of_space || each.disk_is_full;
     reachable += each.is_reachable ? 1 : 0;
     out_of_space += is_out_of_space ? 1 : 0;
-    almost_full += is_out_of_space || each.disk_is_almost_full ? 1 : 0;
+    const bool is_almost_full = is_out_of_space || each.disk_is_almost_full;
+    almost_full += is_almost_full ? 1 : 0;
+    voters.other_takes_deletes |= each.id != own_id && each.takes_deletes;
     if (each.id == own_id) {
       own_vote = 1;
-    } else if (each.is_reachable && !each.disk_is_full) {
+    } else if (each.is_reachable && !each.disk_is_full && !(is_almost_full && each.is_behind)) {
       ++storing;
       voters.has_voter_with_space |=
           !each.disk_is_out_of_space && !each.cannot_serve && !each.is_behind;
@@ -210,18 +216,20 @@ bool RefusesWaitingPuts(DiskState state, const DiskFacts& facts) {
          (facts.has_alarm && InFlightBytesMax(state, facts.voters) != UINT64_MAX);
 }
 
-// A start on a disk with so little space preallocates far less, so it is not repeated.
-bool ShouldRestart(DiskState state, const DiskFacts& facts) {
+bool ShouldRestart(const DiskStatus& status, const DiskFacts& facts) {
   const SpaceFacts& space = facts.space;
-  return space.apply_awaits_space && facts.is_leader && state == DiskState::kFull &&
-         !ShouldTransferLeadership(state, facts) &&
+  const bool nobody_serves = status.state == DiskState::kFull && space.apply_awaits_space &&
+                             KnowsOthers(status, facts) && !facts.voters.other_takes_deletes;
+  // A start on a disk with so little space preallocates far less, so it is not repeated.
+  return nobody_serves && facts.is_leader &&
          !base::DivideDisk(space.wal_free_bytes).keeps_old_wal &&
          space.wal_left_bytes > space.wal_segment_bytes / 2;
 }
 
-LackingBytes FindLackingBytes(const DiskStatus& status, const SpaceFacts& space) {
+LackingBytes FindLackingBytes(const DiskStatus& status, const DiskFacts& facts) {
+  const SpaceFacts& space = facts.space;
   // Twice the margin that ends the state, since the next WAL file takes its share.
-  const uint64_t put_bytes = 4 * NeededPutBytes(status, 0);
+  const uint64_t put_bytes = 4 * NeededPutBytes(status, facts.log.next_put_bytes);
   // The figure must still hold when the allowance is used up.
   base::DiskDemands demands = space.demands;
   demands.grown_bytes = std::max(demands.grown_bytes, kGrownBytesMax);

@@ -73,12 +73,14 @@ struct RaftLogFacts {
   bool applies_backlog = false;
 };
 
-// What the last overview has shown. "Storing" voters are reachable, and not full.
+// What the last overview has shown. "Storing" voters are reachable, and not full. Nor are they
+// behind on a disk that is almost full: they may need a snapshot that does not fit.
 struct VoterFacts {
   bool is_known = false;
   bool others_are_quorum = false;     // the storing voters, without this member
   bool are_quorum_with_this = false;  // the same, with it
   bool has_voter_with_space = false;  // another one that could lead, and is not out of space
+  bool other_takes_deletes = false;
   bool shows_this_behind = false;
   // Whether the reachable voters are no quorum without those whose disks are in that condition.
   bool needs_almost_full_disk = false;
@@ -117,15 +119,15 @@ uint64_t InFlightBytesMax(DiskState state, const VoterFacts& voters);
 // Whether this member's puts that have not reached raft yet get an error.
 bool RefusesWaitingPuts(DiskState state, const DiskFacts& facts);
 // Whether the cluster can take a delete only after this member's restart, which frees the
-// preallocated WAL for the flush. Other programs may take that space, so no follower restarts.
-bool ShouldRestart(DiskState state, const DiskFacts& facts);
+// preallocated WAL for the flush. Other programs may take that space, so it is the last resort.
+bool ShouldRestart(const DiskStatus& status, const DiskFacts& facts);
 
 // What an operator must free on each disk, so that the member takes puts and goes on doing so.
 struct LackingBytes {
   uint64_t database = 0;
   uint64_t wal = 0;
 };
-LackingBytes FindLackingBytes(const DiskStatus& status, const SpaceFacts& space);
+LackingBytes FindLackingBytes(const DiskStatus& status, const DiskFacts& facts);
 
 // --- Raft snapshots ---
 

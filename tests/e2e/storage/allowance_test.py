@@ -94,17 +94,32 @@ class AllowanceTest(DoctorCase):
     def test_the_disk_fills_during_the_flush_of_a_snapshot(self):
         self.fill_during_a_flush("--snapshot-count=300")
 
+    def test_the_disk_fills_at_the_end_of_a_wal_file(self):
+        m = self.member()
+        self.mount(m.data_dir)
+        client = self.client(m.start())
+        put = api.PutRequest(key=b"k", value=os.urandom(1_000_000))
+        for _ in range(62):
+            client.Put(put)
+        client.Defragment(api.message("DefragmentRequest")())
+        small_disk.fill(m.data_dir, 0)  # the member has not measured that yet
+        for each in [client.Put.future(put) for _ in range(12)]:
+            each.result()
+        self.assertEqual(m.errors(), [])
+
     def test_a_copy_on_xfs_does_not_take_the_allowance(self):
         m, disk = self.member_on("xfs")
         client = self.client(m.start())
-        self.put_bytes(client, VALUE_BYTES)
+        self.put_bytes(client, 3 << 20)
         subprocess.run(["cp", "-a", "--reflink=always", m.data_dir, disk + "/saved"], check=True)
         wal = os.path.join(m.data_dir, "member", "wal")
 
-        def has_own_blocks():
+        def shared_bytes():
             files = [os.path.join(wal, name) for name in os.listdir(wal)]
-            return b"shared" not in subprocess.check_output(["filefrag", "-v", *files])
-        self.until("the WAL's own blocks", has_own_blocks)
+            extents = subprocess.check_output(["filefrag", "-v", "-b1", *files], text=True)
+            return sum(int(line.split(":")[3]) for line in extents.splitlines() if "shared" in line)
+        self.until("the WAL's own blocks", lambda: shared_bytes() < (3 << 20) + 2 * VALUE_BYTES)
+        self.assertGreater(shared_bytes(), 3 << 20)  # the records take no more space
         self.fill(m, disk)
         self.put_bytes(client, ALLOWANCE)
         self.assertEqual(m.errors(), [])

@@ -80,6 +80,7 @@ void HasAlarm(DiskFacts& f) { f.has_alarm = true; }
 void IsNeeded(DiskFacts& f) { f.voters.others_are_quorum = false; }
 void NobodyHasSpace(DiskFacts& f) { f.voters.has_voter_with_space = false; }
 void KnowsNobody(DiskFacts& f) { f.voters = {}; }
+void OtherTakesDeletes(DiskFacts& f) { f.voters.other_takes_deletes = true; }
 void IsBehind(DiskFacts& f) { f.voters.shows_this_behind = true; }
 void AppliesBacklog(DiskFacts& f) { f.log.applies_backlog = true; }
 
@@ -237,6 +238,9 @@ TEST(DiskPlanTest, AVoterThatIsOutOfSpaceCountsForTheQuorumButCannotTakeOver) {
   cluster.members[1].disk_is_out_of_space = true;
   EXPECT_TRUE(SummarizeVoters(cluster, 1).others_are_quorum);
   EXPECT_TRUE(SummarizeVoters(cluster, 1).has_voter_with_space);
+  cluster.members[1].is_behind = true;
+  EXPECT_FALSE(SummarizeVoters(cluster, 1).others_are_quorum);
+  cluster.members[1].is_behind = false;
   cluster.members[2].disk_is_full = true;
   const VoterFacts voters = SummarizeVoters(cluster, 1);
   EXPECT_FALSE(voters.has_voter_with_space);
@@ -288,14 +292,15 @@ TEST(DiskPlanTest, OnlyDisksThatTheQuorumNeedsLimitTheWritesInFlight) {
 
 TEST(DiskPlanTest, Restart) {
   const Change stuck = [](DiskFacts& f) {
-    for (const Change& change : Changes{Free(0), ApplyAwaitsSpace, Leads, IsNeeded}) change(f);
+    for (const Change& change : Changes{Free(0), ApplyAwaitsSpace, Leads, After(5)}) change(f);
   };
   ExpectRows<bool>(
-      [](const DiskStatus& status, const DiskFacts& f) { return ShouldRestart(status.state, f); },
+      ShouldRestart,
       {{"a start frees the WAL's space", kFull, {stuck}, true},
-       {"apply goes on", kFull, {Free(0), Leads, IsNeeded}, false},
-       {"the leader takes deletes", kFull, {Free(0), ApplyAwaitsSpace, IsNeeded}, false},
-       {"another member can lead", kFull, {Free(0), ApplyAwaitsSpace, Leads}, false},
+       {"apply goes on", kFull, {Free(0), Leads, After(5)}, false},
+       {"the leader decides", kFull, {Free(0), ApplyAwaitsSpace, After(5)}, false},
+       {"another voter serves", kFull, {stuck, OtherTakesDeletes}, false},
+       {"the overview may be old", kFull, {stuck, After(4)}, false},
        {"the WAL is on another disk", kFull, {stuck, Free(UINT64_MAX), OnlyDataDiskIsFull}, false},
        {"a start has freed it", kFull, {stuck, WalLeft(24 * kMiB)}, false}});
 }
@@ -322,7 +327,7 @@ TEST(DiskPlanTest, MoreSpaceNeverAllowsFewerPutsAndTheLackingBytesAreEnough) {
     more.space.memtable_bytes_max += bytes();
     ASSERT_LE(settled(more).state, status.state) << round;
     if (status.state != kFull) continue;
-    const LackingBytes lacking = FindLackingBytes(status, facts.space);
+    const LackingBytes lacking = FindLackingBytes(status, facts);
     facts.space.wal_free_bytes += lacking.wal;
     facts.space.database_free_bytes += lacking.database;
     facts.now += absl::Seconds(10);

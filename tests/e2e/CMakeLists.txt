@@ -17,10 +17,11 @@ function(etcdd_e2e_test)
                   STORE_TOOL_BINARY=$<TARGET_FILE:store_tool>)
   set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" LABELS "e2e;${ARG_LABELS}"
                                           TIMEOUT ${ARG_TIMEOUT} SKIP_RETURN_CODE 77)
-  # They share Docker's cache, so they run one at a time. They start first: at the end of a run,
-  # they would leave processors idle.
+  # The longest tests start first: at the end of a run, they would leave processors idle.
+  set_tests_properties(${name} PROPERTIES COST ${ARG_TIMEOUT})
+  # These share Docker's cache, so they run one at a time, and are the longest together.
   if(docker IN_LIST ARG_LABELS)
-    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK docker COST 1000)
+    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK docker COST 10000)
   endif()
 endfunction()
 

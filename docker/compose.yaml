@@ -26,7 +26,7 @@ x-member: &member
 x-environment: &environment
   ETCD_DATA_DIR: /var/lib/etcd
   ETCD_ENABLE_CONSOLE: "true"
-  # History stays until it fills the quota. Then the oldest goes, but never the last five minutes.
+  # If history fills the quota or the memory, the oldest goes, but never the last five minutes.
   ETCD_AUTO_COMPACTION_MIN_RETENTION: 5m
   # One volume for all three.
   ETCD_BACKUP_URL: file:///var/backups/etcd

@@ -324,6 +324,14 @@ size_t KeySlot::history_bytes() const {
   return has_history() ? History::BytesFor(history()->capacity, history()->wide) : 0;
 }
 
+size_t KeySlot::compactable_bytes() const {
+  if (!has_history()) return 0;
+  if (dead()) return sizeof(KeySlot) + history_bytes() + HeapBytes(record().size());
+  const History& h = *history();
+  const bool keeps_history = h.At(h.size - 1).revision.sub != 0;
+  return History::BytesFor(h.size, h.wide) - (keeps_history ? History::BytesFor(1, h.wide) : 0);
+}
+
 void KeySlot::Check() const {
   const size_t count = revision_count();
   ETCDD_CHECK(count >= 1 && !key().empty());

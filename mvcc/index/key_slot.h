@@ -109,6 +109,9 @@ class KeySlot {
 
   // Heap bytes of the history, 0 without one.
   size_t history_bytes() const;
+  // The memory that a compaction after the current revision frees at least: all of a dead key, and
+  // the old revisions of a live one.
+  size_t compactable_bytes() const;
 
   // Aborts when an invariant of one slot is broken.
   void Check() const;

@@ -25,6 +25,26 @@ std::string Separator(std::string_view left, std::string_view right) {
 
 }  // namespace
 
+void TreeIndex::HistoryMemory::Add(const KeySlot& slot) {
+  bytes += slot.history_bytes();
+  compactable_bytes += slot.compactable_bytes();
+  if (!slot.dead()) return;
+  const int64_t revision = slot.current().revision.main;
+  if (revision > deletion_revision) {
+    deletion_revision = revision;
+    deletion_bytes = 0;
+  }
+  if (revision == deletion_revision) deletion_bytes += slot.compactable_bytes();
+}
+
+void TreeIndex::HistoryMemory::Remove(const KeySlot& slot) {
+  bytes -= slot.history_bytes();
+  compactable_bytes -= slot.compactable_bytes();
+  if (slot.dead() && slot.current().revision.main == deletion_revision) {
+    deletion_bytes -= slot.compactable_bytes();
+  }
+}
+
 TreeIndex::TreeIndex() : root_(new LeafNode) {}
 
 TreeIndex::~TreeIndex() { FreeNode(root_, height_); }
@@ -48,7 +68,7 @@ void TreeIndex::Clear() {
   size_ = 0;
   leaves_ = 1;
   inners_ = 0;
-  history_bytes_ = 0;
+  history_ = {};
 }
 
 const KeySlot* TreeIndex::Find(std::string_view key) const {
@@ -176,7 +196,7 @@ void TreeIndex::Insert(Path* path, KeySlot slot) {
   }
   path->leaf_->Insert(path->slot_, slot);
   ++size_;
-  history_bytes_ += slot.history_bytes();
+  history_.Add(slot);
   AddAlong(path, Summary::Of(slot));
 }
 
@@ -236,7 +256,7 @@ void TreeIndex::Erase(Path* path) {
   AddAlong(path, {Usage() - slot.usage()});
   leaf->Remove(path->slot_);
   --size_;
-  history_bytes_ -= slot.history_bytes();
+  history_.Remove(slot);
   slot.Free();
   if (leaf->count == 0) {
     RemoveLeaf(path);
@@ -311,7 +331,7 @@ void TreeIndex::BuildSorted(const std::vector<KeySlot>& slots) {
       // The keys are read below, and lie anywhere.
       if (at + kBuildFill < slots.size()) slots[at + kBuildFill].PrefetchHistory();
       leaf->slots[leaf->count++] = slots[at];
-      history_bytes_ += slots[at].history_bytes();
+      history_.Add(slots[at]);
     }
     leaf->Reindex();
     leaf->summary = leaf->Summarize();
@@ -381,7 +401,7 @@ Usage TreeIndex::usage() const {
 }
 
 uint64_t TreeIndex::bytes() const {
-  return leaves_ * sizeof(LeafNode) + inners_ * sizeof(InnerNode) + history_bytes_;
+  return leaves_ * sizeof(LeafNode) + inners_ * sizeof(InnerNode) + history_.bytes;
 }
 
 Summary TreeIndex::CheckNode(const void* node, int height, std::string_view low,
@@ -420,6 +440,11 @@ void TreeIndex::CheckInvariants() const {
   const Summary all = CheckNode(root_, height_, std::string_view(), nullptr, &keys);
   ETCDD_CHECK(keys == size_);
   ETCDD_CHECK(all.usage == usage());
+  HistoryMemory exact;
+  exact.deletion_revision = history_.deletion_revision;
+  Path path;
+  for (bool valid = Seek({}, &path); valid; valid = Next(&path)) exact.Add(path.slot());
+  ETCDD_CHECK(exact == history_);
 }
 
 }  // namespace etcdd::mvcc

@@ -84,9 +84,9 @@ class TreeIndex {
   void Update(Path* path, Change&& change) {
     KeySlot& slot = path->leaf_->slots[path->slot_];
     const Usage before = slot.usage();
-    const size_t history_bytes_before = slot.history_bytes();
+    history_.Remove(slot);
     change(slot);
-    history_bytes_ += slot.history_bytes() - history_bytes_before;
+    history_.Add(slot);
     const Usage after = slot.usage();
     if (after != before) AddAlong(path, {after - before, after.all_bytes()});
   }
@@ -108,6 +108,12 @@ class TreeIndex {
   uint64_t size() const { return size_; }
   // Heap bytes of nodes and histories, without the records.
   uint64_t bytes() const;
+  // The sum of KeySlot::compactable_bytes.
+  uint64_t compactable_bytes() const { return history_.compactable_bytes; }
+  // The part of it in keys that `revision` has deleted. Requires: no later revision deleted any.
+  uint64_t BytesDeletedAt(int64_t revision) const {
+    return revision == history_.deletion_revision ? history_.deletion_bytes : 0;
+  }
 
   void CheckInvariants() const;
 
@@ -115,6 +121,18 @@ class TreeIndex {
   struct Subtree {
     void* node;
     Summary summary;
+  };
+
+  // Sums over all slots.
+  struct HistoryMemory {
+    uint64_t bytes = 0;
+    uint64_t compactable_bytes = 0;
+    int64_t deletion_revision = 0;  // the newest one that has deleted a key
+    uint64_t deletion_bytes = 0;
+
+    void Add(const KeySlot& slot);
+    void Remove(const KeySlot& slot);
+    friend bool operator==(const HistoryMemory&, const HistoryMemory&) = default;
   };
 
   uint64_t LiveBefore(std::string_view key) const;
@@ -135,7 +153,7 @@ class TreeIndex {
   uint64_t size_ = 0;
   uint64_t leaves_ = 1;
   uint64_t inners_ = 0;
-  uint64_t history_bytes_ = 0;
+  HistoryMemory history_;
 };
 
 }  // namespace etcdd::mvcc

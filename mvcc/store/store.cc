@@ -346,6 +346,8 @@ StoreStats Store::stats() const {
   stats.key_bytes = stats.index_bytes + state_->stub_bytes_;
   stats.resident_bytes = state_->resident_.all;
   stats.evicted_values = state_->evicted_;
+  stats.compactable_bytes = state_->index_->compactable_bytes();
+  stats.last_deletion_bytes = state_->index_->BytesDeletedAt(state_->index_revision_);
   return stats;
 }
 

@@ -101,6 +101,10 @@ struct StoreStats {
   uint64_t key_bytes = 0;
   uint64_t resident_bytes = 0;  // whole records in memory, their keys included
   uint64_t evicted_values = 0;  // current pairs whose value is only in the backend
+  // The part of key_bytes that compactions can free: deleted keys and old revisions.
+  uint64_t compactable_bytes = 0;
+  // The part of that in keys that the newest revision has deleted.
+  uint64_t last_deletion_bytes = 0;
 
   // resident_bytes without the keys, which key_bytes counts too.
   uint64_t value_bytes() const {

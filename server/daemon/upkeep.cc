@@ -36,14 +36,13 @@ HistoryUsage MeasureHistory(const LocalMember& server) {
   const mvcc::Usage usage = store.UsageOf({});
   const uint64_t all = apply::UncompressedBytes({usage.all_bytes(), store.records()});
   const uint64_t live = apply::UncompressedBytes({usage.bytes, usage.keys});
-  const uint64_t index_bytes = store.stats().key_bytes;
+  const mvcc::StoreStats stats = store.stats();
   return {.revision = store.revision(),
           .compact_revision = store.compact_revision(),
           .all_bytes = all,
-          .all_records = store.records(),
-          .history = {Less(all, live), Less(store.records(), usage.keys)},
-          .index_bytes = index_bytes,
-          .lease_bytes = Less(server.memory().index_guard().bytes(), index_bytes),
+          .history = {Less(all, live), stats.compactable_bytes},
+          .index_bytes = stats.key_bytes,
+          .lease_bytes = Less(server.memory().index_guard().bytes(), stats.key_bytes),
           .is_compacting = store.finished_compact_revision() < store.compact_revision()};
 }
 

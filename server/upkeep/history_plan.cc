@@ -25,13 +25,9 @@ uint64_t UsedBytes(LimitKind kind, const HistoryUsage& usage) {
   return kind == LimitKind::kQuota ? usage.all_bytes : usage.index_bytes + usage.lease_bytes;
 }
 
-// The index does not count its history apart, so each record stands for an equal part of it. If a
-// compaction frees less than that, the next one goes further.
 double FreedBytes(LimitKind kind, const HistorySamples& samples, const Sample& sample) {
   const HistorySize freed = samples.FreedAt(sample);
-  if (kind == LimitKind::kQuota) return Real(freed.bytes);
-  const HistoryUsage& usage = samples.usage();
-  return Real(usage.index_bytes) * Real(freed.records) / std::max(1.0, Real(usage.all_records));
+  return Real(kind == LimitKind::kQuota ? freed.bytes : freed.index_bytes);
 }
 
 std::optional<EarlyCompaction> DecideForLimit(const HistorySamples& samples,
@@ -47,6 +43,11 @@ std::optional<EarlyCompaction> DecideForLimit(const HistorySamples& samples,
 
   const auto after = std::ranges::lower_bound(old, wanted, {}, freed_at);
   ETCDD_CHECK(after != old.end());
+  const absl::Duration kept = samples.now() - after->at;
+  // One delete may hold all that memory. A member that refuses keys cannot wait for several tries.
+  if (limit.kind == LimitKind::kKeyMemory && used > capacity) {
+    return EarlyCompaction{after->revision, limit, kept};
+  }
   // Between two samples all revisions count as equally large. So do those before the first one.
   const bool is_first = after == old.begin();
   const int64_t from = is_first ? samples.usage().compact_revision : (after - 1)->revision;
@@ -54,7 +55,7 @@ std::optional<EarlyCompaction> DecideForLimit(const HistorySamples& samples,
   const double spared_share = (freed_at(*after) - wanted) / (freed_at(*after) - freed_from);
   const auto spared =
       static_cast<int64_t>(spared_share * static_cast<double>(after->revision - from));
-  return EarlyCompaction{after->revision - spared, limit, samples.now() - after->at};
+  return EarlyCompaction{after->revision - spared, limit, kept};
 }
 
 }  // namespace

@@ -21,7 +21,7 @@ uint64_t Interpolate(uint64_t from, uint64_t to, double share) {
   return std::min(to, from + static_cast<uint64_t>(share * static_cast<double>(to - from)));
 }
 
-// A line is "AGE-IN-MS REVISION BYTES RECORDS".
+// A line is "AGE-IN-MS REVISION BYTES INDEX-BYTES".
 std::optional<HistorySample> ParseSample(absl::string_view line, absl::Duration now) {
   const std::vector<absl::string_view> words = absl::StrSplit(line, ' ');
   HistorySample sample;
@@ -29,7 +29,7 @@ std::optional<HistorySample> ParseSample(absl::string_view line, absl::Duration 
   if (words.size() != 4 || !absl::SimpleAtoi(words[0], &age_ms) || age_ms < 0 ||
       !absl::SimpleAtoi(words[1], &sample.revision) || sample.revision < -1 ||
       !absl::SimpleAtoi(words[2], &sample.written.bytes) ||
-      !absl::SimpleAtoi(words[3], &sample.written.records)) {
+      !absl::SimpleAtoi(words[3], &sample.written.index_bytes)) {
     return std::nullopt;
   }
   sample.at = now - absl::Milliseconds(age_ms);
@@ -39,7 +39,7 @@ std::optional<HistorySample> ParseSample(absl::string_view line, absl::Duration 
 bool Follows(const HistorySample& earlier, const HistorySample& later) {
   return earlier.at <= later.at && earlier.revision < later.revision &&
          earlier.written.bytes <= later.written.bytes &&
-         earlier.written.records <= later.written.records;
+         earlier.written.index_bytes <= later.written.index_bytes;
 }
 
 }  // namespace
@@ -56,8 +56,9 @@ void HistorySamples::Add(absl::Duration now, const HistoryUsage& usage) {
   if (!usage.is_compacting && samples_.size() > 1) {
     const HistorySize& compacted = samples_.front().written;
     const HistorySize& before = samples_[samples_.size() - 2].written;
-    samples_.back().written = {std::max(before.bytes, compacted.bytes + usage.history.bytes),
-                               std::max(before.records, compacted.records + usage.history.records)};
+    samples_.back().written = {
+        std::max(before.bytes, compacted.bytes + usage.history.bytes),
+        std::max(before.index_bytes, compacted.index_bytes + usage.history.index_bytes)};
   }
   while (old().size() > kOldSamplesMax) DropLeastUseful();
 }
@@ -72,7 +73,7 @@ void HistorySamples::DropCompacted(int64_t compact_revision) {
     const double share = ShareOf(static_cast<uint64_t>(compact_revision - first.revision),
                                  static_cast<uint64_t>(next.revision - first.revision));
     first.written = {Interpolate(first.written.bytes, next.written.bytes, share),
-                     Interpolate(first.written.records, next.written.records, share)};
+                     Interpolate(first.written.index_bytes, next.written.index_bytes, share)};
   }
   first.revision = compact_revision;
 }
@@ -83,7 +84,7 @@ void HistorySamples::DropLeastUseful() {
     const HistorySize& from = samples_[index - 1].written;
     const HistorySize& to = samples_[index + 1].written;
     return ShareOf(to.bytes - from.bytes, usage_.history.bytes) +
-           ShareOf(to.records - from.records, usage_.history.records);
+           ShareOf(to.index_bytes - from.index_bytes, usage_.history.index_bytes);
   };
   const size_t newest_old = old().size();
   size_t least = 1;
@@ -101,8 +102,9 @@ std::span<const HistorySamples::Sample> HistorySamples::old() const {
 
 HistorySize HistorySamples::FreedAt(const Sample& sample) const {
   const HistorySize& compacted = samples_.front().written;
-  return {std::min(sample.written.bytes - compacted.bytes, usage_.history.bytes),
-          std::min(sample.written.records - compacted.records, usage_.history.records)};
+  const HistorySize& all = usage_.history;
+  return {std::min(sample.written.bytes - compacted.bytes, all.bytes),
+          std::min(sample.written.index_bytes - compacted.index_bytes, all.index_bytes)};
 }
 
 std::string HistorySamples::Encode() const {
@@ -110,7 +112,7 @@ std::string HistorySamples::Encode() const {
   std::string text;
   for (const Sample& sample : samples_) {
     absl::StrAppend(&text, absl::ToInt64Milliseconds(as_of - sample.at), " ", sample.revision, " ",
-                    sample.written.bytes, " ", sample.written.records, "\n");
+                    sample.written.bytes, " ", sample.written.index_bytes, "\n");
   }
   return text;
 }

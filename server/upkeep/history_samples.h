@@ -20,16 +20,15 @@ namespace etcdd::server {
 // Replaced values and deletions.
 struct HistorySize {
   uint64_t bytes = 0;  // not compressed
-  uint64_t records = 0;
+  uint64_t index_bytes = 0;
 };
 
 // This member's store. All members have about the same figures.
 struct HistoryUsage {
   int64_t revision = 0;
   int64_t compact_revision = 0;
-  uint64_t all_bytes = 0;  // not compressed
-  uint64_t all_records = 0;
-  HistorySize history;         // the part of those two that compactions can free
+  uint64_t all_bytes = 0;      // not compressed
+  HistorySize history;         // the part of all_bytes and index_bytes that compactions can free
   uint64_t index_bytes = 0;    // the memory of all keys and their revisions
   uint64_t lease_bytes = 0;    // the memory of leases, which counts against the same limit
   bool is_compacting = false;  // the sizes still count revisions that are discarded

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/record.h"
 #include "server/apply/txn_ops.h"
 #include "server/base/log.h"
 #include "server/member/admission/key_memory.h"
@@ -36,15 +37,22 @@ bool Grows(std::string_view key, int64_t lease, const mvcc::Store& store) {
   return !found.ok() || found->state.lease != lease;
 }
 
-// A compaction keeps the deletions of its own revision (KV-071). If those fill the memory, only a
-// later revision lets a compaction free it, and the clients may write nothing but new keys.
-bool NeedsNextRevision(const IndexGuard& guard, const mvcc::Store& store, uint64_t attached) {
-  if (guard.state() != IndexGuard::State::kRefusing) return false;
-  if (store.finished_compact_revision() < store.latest_revision()) return false;
-  const mvcc::StoreStats stats = store.stats();
-  const uint64_t deleted_bytes = Less(stats.index_keys, stats.keys) *
-                                 (stats.key_bytes / std::max<uint64_t>(stats.index_keys, 1));
-  return deleted_bytes > guard.bytes() / kKeyMemorySteps + attached;
+// What a key takes once a put has attached it to a lease. That is many times the request.
+uint64_t AttachedBytes(std::string_view key, int64_t lease) {
+  if (lease == 0) return 0;
+  return kBytesPerAttachedKey + 2 * key.size() + Deletion{1, key.size()}.bytes();
+}
+
+// The most that a put adds.
+uint64_t NewKeyBytes(std::string_view key, int64_t lease) {
+  return std::max(mvcc::HeapBytes(kBytesPerAttachedKey + key.size()), AttachedBytes(key, lease));
+}
+
+uint64_t SumOverPuts(const etcdserverpb::TxnRequest& txn,
+                     uint64_t (*bytes_of)(std::string_view key, int64_t lease)) {
+  return apply::CostOfWorstPath<uint64_t>(txn, [bytes_of](const etcdserverpb::RequestOp& op) {
+    return op.has_request_put() ? bytes_of(op.request_put().key(), op.request_put().lease()) : 0;
+  });
 }
 
 Deletion LargestLease(const lease::Lessor& lessor) {
@@ -152,17 +160,6 @@ void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& less
              {"largest-lease-keys", largest_lease_.keys}});
 }
 
-uint64_t IndexGuard::AttachedBytes(std::string_view key, int64_t lease) {
-  if (lease == 0) return 0;
-  return kBytesPerAttachedKey + 2 * key.size() + Deletion{1, key.size()}.bytes();
-}
-
-uint64_t IndexGuard::AttachedBytes(const etcdserverpb::TxnRequest& txn) {
-  return apply::CostOfWorstPath<uint64_t>(txn, [](const etcdserverpb::RequestOp& op) {
-    return AttachedBytes(op.request_put().key(), op.request_put().lease());
-  });
-}
-
 // Proposals are applied in about their order, so the last one speaks for those before it.
 void IndexGuard::Settle(absl::FunctionRef<bool(uint64_t proposal)> waits) {
   if (!waits(newer_.last)) newer_ = {};  // also while an older one is lost, and waits in vain
@@ -172,6 +169,17 @@ void IndexGuard::Settle(absl::FunctionRef<bool(uint64_t proposal)> waits) {
 bool IndexGuard::HasRoom(uint64_t attached) const {
   if (state_ >= State::kRefusing) return false;
   return attached == 0 || StateAt(bytes_ + expected_bytes() + attached) < State::kRefusing;
+}
+
+// A compaction keeps the deletions of its own revision (KV-071), and the clients may write nothing
+// but new keys. So one write may follow a large deletion, if it is smaller than the deletion.
+bool IndexGuard::MayFollowDeletion(uint64_t bytes, const mvcc::Store& store) const {
+  // Each member may admit such a write. Together they must not raise the alarm.
+  constexpr uint64_t kMembersMax = 8;
+  const uint64_t step = bytes_max_ / kKeyMemorySteps;
+  const uint64_t below_alarm = Less(kKeyMemoryFullStep * step, bytes_ - exempt_bytes_);
+  return expected_bytes() == 0 && bytes < std::min(step, below_alarm / kMembersMax) &&
+         store.stats().last_deletion_bytes >= step;
 }
 
 const char* IndexGuard::Advice() const {
@@ -233,21 +241,25 @@ absl::Status IndexGuard::CheckAuthRecord() const {
                    Advice(), ", or give the member more memory"));
 }
 
-absl::Status IndexGuard::CheckPut(std::string_view key, int64_t lease,
-                                  const mvcc::Store& store) const {
+absl::StatusOr<uint64_t> IndexGuard::CheckPut(std::string_view key, int64_t lease,
+                                              const mvcc::Store& store) const {
   const uint64_t attached = AttachedBytes(key, lease);
-  if (HasRoom(attached) || !Grows(key, lease, store)) return absl::OkStatus();
-  return NeedsNextRevision(*this, store, attached) ? absl::OkStatus() : NoRoom(attached);
+  if (HasRoom(attached) || !Grows(key, lease, store)) return attached;
+  const uint64_t bytes = NewKeyBytes(key, lease);
+  if (MayFollowDeletion(bytes, store)) return bytes;
+  return NoRoom(attached);
 }
 
-absl::Status IndexGuard::CheckTxn(const etcdserverpb::TxnRequest& txn,
-                                  const mvcc::Store& store) const {
-  const uint64_t attached = AttachedBytes(txn);
+absl::StatusOr<uint64_t> IndexGuard::CheckTxn(const etcdserverpb::TxnRequest& txn,
+                                              const mvcc::Store& store) const {
+  const uint64_t attached = SumOverPuts(txn, AttachedBytes);
   const auto grows = [&store](const etcdserverpb::RequestOp& op) {
     return op.has_request_put() && Grows(op.request_put().key(), op.request_put().lease(), store);
   };
-  if (HasRoom(attached) || !apply::AnyOp(txn, grows)) return absl::OkStatus();
-  return NeedsNextRevision(*this, store, attached) ? absl::OkStatus() : NoRoom(attached);
+  if (HasRoom(attached) || !apply::AnyOp(txn, grows)) return attached;
+  const uint64_t bytes = SumOverPuts(txn, NewKeyBytes);
+  if (MayFollowDeletion(bytes, store)) return bytes;
+  return NoRoom(attached);
 }
 
 absl::Status IndexGuard::CheckDeletion(const Deletion& deletion, uint64_t bytes_free) {

@@ -23,6 +23,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "mvcc/index/index_load.h"
 #include "mvcc/store/store.h"
 #include "server/lease/lessor.h"
@@ -65,11 +66,8 @@ class IndexGuard {
   // What there is now. Logs what has changed.
   void Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor, const Others& others);
 
-  // What keys take once a put, or the puts of a Txn, have attached them to a lease.
-  static uint64_t AttachedBytes(std::string_view key, int64_t lease);
-  static uint64_t AttachedBytes(const etcdserverpb::TxnRequest& txn);
-  // That is many times their request. So it counts from the proposal on, until Settle finds that
-  // the proposal waits no longer.
+  // Counts the `bytes` that CheckPut or CheckTxn has returned from the proposal on, until Settle
+  // finds that the proposal waits no longer.
   void Expect(uint64_t proposal, uint64_t bytes) { newer_ = {proposal, newer_.bytes + bytes}; }
   void Settle(absl::FunctionRef<bool(uint64_t proposal)> waits);
 
@@ -83,17 +81,20 @@ class IndexGuard {
   absl::Status CheckLease() const;
   // OK unless there is no room for another user, role, or grant to one of them.
   absl::Status CheckAuthRecord() const;
-  // OK unless the put would make a key, or attach one to `lease`, and there is no room for that.
-  absl::Status CheckPut(std::string_view key, int64_t lease, const mvcc::Store& store) const;
+  // Fails if the put would make a key, or attach one to `lease`, and there is no room for that.
+  // Otherwise returns the bytes to Expect.
+  absl::StatusOr<uint64_t> CheckPut(std::string_view key, int64_t lease,
+                                    const mvcc::Store& store) const;
   // The same for all puts of a Txn, whichever branch it will take.
-  absl::Status CheckTxn(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store) const;
+  absl::StatusOr<uint64_t> CheckTxn(const etcdserverpb::TxnRequest& txn,
+                                    const mvcc::Store& store) const;
 
   // Refuses a deletion that would take more than `bytes_free`: its keys are history until a
   // compaction, and all go in one batch.
   static absl::Status CheckDeletion(const Deletion& deletion, uint64_t bytes_free);
 
  private:
-  // Proposals up to `last`, and what they attach.
+  // Proposals up to `last`, and what they add.
   struct Expected {
     uint64_t last = 0;
     uint64_t bytes = 0;
@@ -103,6 +104,7 @@ class IndexGuard {
   void WarnOfLeaseEnd() const;
   uint64_t expected_bytes() const { return older_.bytes + newer_.bytes; }
   bool HasRoom(uint64_t attached) const;
+  bool MayFollowDeletion(uint64_t bytes, const mvcc::Store& store) const;
   absl::Status NoRoom(uint64_t attached) const;
   State StateAt(uint64_t bytes) const;
   // By how much users, roles and tokens overfill the pool, beside `bytes` of keys and leases.

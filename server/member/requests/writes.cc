@@ -55,13 +55,12 @@ struct Writes::HeldChange {
 
 ProposalId Writes::ProposePut(const apply::PutView& put, std::string_view body, Done done,
                               const auth::AuthInfo& who) {
-  absl::Status room = parts_.index_guard->CheckPut(put.key, put.lease, *parts_.store);
-  if (!room.ok()) return Refuse(DenialOr(std::move(room), who, put), std::move(done));
+  const auto added = parts_.index_guard->CheckPut(put.key, put.lease, *parts_.store);
+  if (!added.ok()) return Refuse(DenialOr(added.status(), who, put), std::move(done));
   const int64_t cost = apply::PutCost(put.key.size(), put.value.size());
-  const uint64_t attached = IndexGuard::AttachedBytes(put.key, put.lease);
   return Expect(
       parts_.member->ProposeWithinQuota(apply::RequestKind::kPut, body, cost, std::move(done), who),
-      attached);
+      *added);
 }
 
 ProposalId Writes::DeleteRange(std::string_view body, Done done, const auth::AuthInfo& who) {
@@ -212,18 +211,18 @@ ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done 
   }
   if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
 
-  absl::Status room = parts_.index_guard->CheckTxn(request, *parts_.store);
+  const auto added = parts_.index_guard->CheckTxn(request, *parts_.store);
+  absl::Status room = added.status();
   if (room.ok()) room = CheckKeptValues(request, change.body.size());
   if (room.ok()) room = AdmitDeletion(deletion, &done);
   if (!room.ok()) return Refuse(DenialOr(std::move(room), who, request), std::move(done));
-  const uint64_t attached = IndexGuard::AttachedBytes(request);
   return Expect(parts_.member->ProposeWithinQuota(change.kind, change.body, apply::TxnCost(request),
                                                   std::move(done), who),
-                attached);
+                *added);
 }
 
-ProposalId Writes::Expect(ProposalId id, uint64_t attached_bytes) {
-  if (id != 0 && attached_bytes != 0) parts_.index_guard->Expect(id, attached_bytes);
+ProposalId Writes::Expect(ProposalId id, uint64_t added_bytes) {
+  if (id != 0 && added_bytes != 0) parts_.index_guard->Expect(id, added_bytes);
   return id;
 }
 

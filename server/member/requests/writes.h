@@ -104,7 +104,7 @@ class Writes {
   absl::Status AdmitDeletion(const Deletion& deletion, Done* done);
   absl::Status CheckKeptValues(const etcdserverpb::TxnRequest& request, uint64_t body_bytes) const;
   // Returns `id`.
-  ProposalId Expect(ProposalId id, uint64_t attached_bytes);
+  ProposalId Expect(ProposalId id, uint64_t added_bytes);
   bool knows_memory() const { return parts_.memory->limit_bytes != 0 && parts_.process_bytes; }
   // If `who` may not make the change, the error that apply would give. A refusal for lack of room
   // reveals that keys exist, so such a user must not see `otherwise`.

@@ -16,6 +16,8 @@ QUOTA = 8 << 20
 VALUE_BYTES = 100_000
 LITTLE_MEMORY = f"--memory-limit-bytes={128 << 20}"
 LONG_NAME = b"k" * 100_000
+# So many long names take about 80 % of what LITTLE_MEMORY accepts for keys.
+MANY_LONG_NAMES = 260
 HOUR_MS = 3_600_000
 RETENTION_MS = 120_000
 FOR_QUOTA = "compacting early, because history fills the quota of a member"
@@ -29,13 +31,16 @@ class AgesFile:
         self.path = pathlib.Path(m.data_dir, "member/snap/etcdd.ages")
 
     def read(self):
-        """Returns the ids, and the samples as [age in ms, revision, bytes, records]."""
-        ids, *lines = self.path.read_text("ascii").split(" ", 1)[1].splitlines()
+        """Returns the ids, and the samples as [age in ms, revision, bytes, bytes in memory]."""
+        try:
+            text = self.path.read_text("ascii")
+        except FileNotFoundError:  # a member may remove it at any moment
+            return None, []
+        ids, *lines = text.split(" ", 1)[1].splitlines()
         return ids, [[int(word) for word in line.split()] for line in lines]
 
     def age_of(self, revision):
-        samples = self.read()[1] if self.path.exists() else []
-        return next((age for age, recorded, *_ in samples if recorded >= revision), None)
+        return next((age for age, recorded, *_ in self.read()[1] if recorded >= revision), None)
 
     def add_an_hour(self):
         ids, samples = self.read()
@@ -69,8 +74,8 @@ class RestartTest(case.ProcessesTest):
         self.m.start()
 
     def assert_history_counts_as_new(self):
-        self.until("new ages", lambda: all(age < RETENTION_MS for age, *_ in self.ages.read()[1])
-                   if self.ages.path.exists() else False)
+        self.until("new ages", lambda: max(
+            (age for age, *_ in self.ages.read()[1]), default=HOUR_MS) < RETENTION_MS)
 
     def test_it_goes_on_after_a_kill(self):
         self.kill_for_an_hour()
@@ -136,16 +141,61 @@ class MemoryTest(case.ProcessesTest):
         self.assertIn("history filled the memory for keys",
                       utl("doctor", "--endpoints", leader.endpoint).stdout)
 
-    def test_a_member_that_refuses_keys_recovers_after_one_delete(self):
-        m = self.member("--unsafe-no-fsync", LITTLE_MEMORY, "--auto-compaction-min-retention=1s")
-        kv = self.client(m.start())
-        name = LONG_NAME[:10_000]
+
+class OneMemberMemoryTest(case.ProcessesTest):
+
+    def start(self, retention="1s"):
+        self.m = self.member("--unsafe-no-fsync", LITTLE_MEMORY,
+                             f"--auto-compaction-min-retention={retention}")
+        self.kv = self.client(self.m.start())
+
+    def put_long_names(self, count):
+        for number in range(count):
+            self.kv.put(b"%d%s" % (number, LONG_NAME), b"v")
+
+    def put_together(self, keys):
+        self.kv.txn([api.message("RequestOp")(request_put=api.PutRequest(key=key)) for key in keys])
+
+    def fill_and_delete_a_tenth(self):
         with self.assertRaisesRegex(grpc.RpcError, "no memory for new keys"):
-            for number in range(100_000):
-                kv.put(b"%d%s" % (number, name), b"v")
-        self.until("the delete", lambda: kv.delete(b"10", range_end=b"13").deleted)
-        for number in range(100):
-            self.until("a new key", lambda number=number: kv.put(b"%d%s" % (number, name), b"v"))
+            self.put_long_names(2 * MANY_LONG_NAMES)
+        return self.kv.delete(b"10", range_end=b"13").header.revision
+
+    def test_a_member_that_refuses_keys_recovers_after_one_delete(self):
+        self.start()
+        self.fill_and_delete_a_tenth()
+        self.kv.put(b"at once", b"v")
+        self.until("a new key", lambda: self.kv.put(b"second", b"v"))
+        self.put_together(b"new%d%s" % (number, LONG_NAME) for number in range(10))
+
+    def test_only_one_small_write_follows_the_delete(self):
+        self.start(retention="0s")
+        self.kv.compact(self.fill_and_delete_a_tenth())
+        with self.assertRaisesRegex(grpc.RpcError, "no memory for new keys"):
+            self.put_together(b"new%d%s" % (number, LONG_NAME) for number in range(10))
+        calls = [self.kv.Put.future(api.PutRequest(key=b"new%d" % number), timeout=60)
+                 for number in range(64)]
+        self.assertEqual(sum(call.exception() is None for call in calls), 1)
+
+    def test_small_history_stays_beside_many_live_keys(self):
+        self.start()
+        self.put_long_names(MANY_LONG_NAMES)
+        first = self.kv.put(b"hot", b"first").header.revision
+        for _ in range(50):
+            last = self.kv.put(b"hot", b"later").header.revision
+        ages = AgesFile(self.m)
+        self.until("old history", lambda: self.kv.put(b"hot", b"later")
+                   and (ages.age_of(last) or 0) > 3000)
+        self.assertEqual(self.kv.get(b"hot", revision=first).kvs[0].value, b"first")
+
+    def test_long_deleted_names_count_beside_many_short_ones(self):
+        self.start()
+        for txn in range(300):
+            self.put_together(b"short/%d/%d" % (txn, number) for number in range(128))
+        for number in range(MANY_LONG_NAMES - 20):
+            self.kv.put(b"%d%s" % (number, LONG_NAME), b"v")
+            self.kv.delete(b"%d%s" % (number, LONG_NAME))
+        self.m.wait_for_log(FOR_MEMORY)
 
 
 if __name__ == "__main__":

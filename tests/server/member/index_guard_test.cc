@@ -37,6 +37,13 @@ class IndexGuardTest : public ::testing::Test {
     put->set_value("w");
     return txn;
   }
+  void DeleteManyKeys() {
+    TxnRequest txn;
+    auto* range = txn.add_success()->mutable_request_delete_range();
+    range->set_key("key10");
+    range->set_range_end("key13");
+    ASSERT_TRUE(member_.Txn(txn).ok());
+  }
 
   MemberFixture member_;
   absl::Status refused_;
@@ -63,25 +70,34 @@ TEST_F(IndexGuardTest, NewKeysAreRefusedAndNothingElse) {
   EXPECT_TRUE(member_.Put("new", "v").ok());
 }
 
-TEST_F(IndexGuardTest, OneWriteFollowsACompactedDeletionSoThatItsKeysCanBeFreed) {
+TEST_F(IndexGuardTest, OneWriteFollowsALargeDeletionSoThatOneCompactionFreesItsKeys) {
   ASSERT_TRUE(member_.Start().ok());
   Fill();
-  const auto compact = [this] {
-    ASSERT_TRUE(member_.Compact(member_.server->store().revision(), /*physical=*/true).ok());
-    member_.clock.AdvanceBy(absl::Seconds(1));
-  };
-  compact();
-  EXPECT_FALSE(member_.Put("new", "v").ok()) << "live keys fill the memory";
-  TxnRequest txn;
-  auto* range = txn.add_success()->mutable_request_delete_range();
-  range->set_key("key10");
-  range->set_range_end("key13");
-  ASSERT_TRUE(member_.Txn(txn).ok());
-  compact();
-  EXPECT_TRUE(member_.Put("first", "v").ok());
+  ASSERT_TRUE(member_.Delete("key0").ok());
+  EXPECT_FALSE(member_.Put("new", "v").ok()) << "that deletion frees too little";
+  DeleteManyKeys();
+  EXPECT_FALSE(member_.Put(std::string(1000, 'k'), "v").ok());
+  const OutcomePointer first = member_.PutLater("first", "v");
+  const OutcomePointer concurrent = member_.TxnLater(PutInTxn("concurrent"));
+  member_.clock.AdvanceBy(absl::Seconds(1));
+  EXPECT_TRUE(first->ok()) << first->status;
+  EXPECT_EQ(concurrent->status.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_FALSE(member_.Put("second", "v").ok());
-  compact();
+  ASSERT_TRUE(member_.Compact(member_.server->store().revision(), /*physical=*/true).ok());
+  member_.clock.AdvanceBy(absl::Seconds(1));
   EXPECT_TRUE(member_.Put("second", "v").ok());
+}
+
+TEST_F(IndexGuardTest, ATxnThatWritesNothingIsNotTheWriteAfterADeletion) {
+  ASSERT_TRUE(member_.Start().ok());
+  Fill();
+  DeleteManyKeys();
+  TxnRequest fails = PutInTxn("new");
+  fails.add_compare()->set_key("key1");  // its version is not 0
+  ASSERT_TRUE(member_.Txn(fails).ok());
+  member_.clock.AdvanceBy(absl::Seconds(1));
+  ASSERT_EQ(member_.Get("new"), std::nullopt);
+  EXPECT_TRUE(member_.Put("new", "v").ok());
 }
 
 // Others may have more memory, and take in what this one cannot hold.

@@ -25,8 +25,7 @@ class HistoryPlanTest : public ::testing::Test {
   // Each second creates a key that takes so much memory, and deletes it.
   void CreateAndDelete(int seconds, uint64_t index_bytes) {
     for (; seconds > 0; --seconds) {
-      usage_.all_records += 2;
-      usage_.history.records += 2;
+      usage_.history.index_bytes += index_bytes;
       usage_.index_bytes += index_bytes;
       Rewrite(1, 10, 2);
     }
@@ -147,9 +146,23 @@ TEST_F(HistoryPlanTest, LeasesLeaveLessMemoryForHistory) {
 }
 
 TEST_F(HistoryPlanTest, LiveKeysAloneCauseNoCompaction) {
-  usage_ = {.all_records = 1000, .history = {}, .index_bytes = 1'100'000};
+  usage_ = {.history = {}, .index_bytes = 1'100'000};
   Rewrite(400, 0);
   EXPECT_EQ(Decide({WithKeyMemory(1, 1'000'000)}), 0);
+}
+
+TEST_F(HistoryPlanTest, HistoryStaysIfItTakesLittleMemoryBesideLiveKeys) {
+  usage_.index_bytes = 800'000;
+  CreateAndDelete(1000, 10);
+  EXPECT_EQ(Decide({WithKeyMemory(1, 1'000'000)}), 0);
+}
+
+TEST_F(HistoryPlanTest, OneCompactionFreesADeleteForAMemberThatRefusesKeys) {
+  Rewrite(1, 0);
+  usage_.index_bytes = usage_.history.index_bytes = 1'010'000;
+  Rewrite(1, 0, /*revisions=*/1000);
+  Rewrite(300, 0, 0);
+  EXPECT_EQ(Decide({WithKeyMemory(1, 1'000'000)}), usage_.revision);
 }
 
 TEST_F(HistoryPlanTest, TheLimitsOfAMemberThatIsDownCountUntilItIsRemoved) {

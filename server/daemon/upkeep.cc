@@ -12,7 +12,6 @@
 #include "server/member/admission/key_memory.h"
 #include "server/member/cluster/standbys.h"
 #include "server/member/local_member.h"
-#include "server/member/memory_accounting.h"
 #include "server/member/requests/maintenance.h"
 
 namespace etcdd::server {
@@ -42,7 +41,7 @@ HistoryUsage MeasureHistory(const LocalMember& server) {
           .all_bytes = all,
           .history = {Less(all, live), stats.compactable_bytes},
           .index_bytes = stats.key_bytes,
-          .lease_bytes = Less(server.memory().index_guard().bytes(), stats.key_bytes),
+          .lease_bytes = LeaseBytes(server.lessor()),
           .is_compacting = store.finished_compact_revision() < store.compact_revision()};
 }
 

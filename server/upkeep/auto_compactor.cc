@@ -1,6 +1,7 @@
 #include "server/upkeep/auto_compactor.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
@@ -154,12 +155,18 @@ void AutoCompactor::CheckLimits() {
   }
   const HistoryUsage& usage = history_.usage();
   if (running_ || usage.is_compacting || usage.compact_revision != compacted) compacting_at_ = now;
-  // With sizes from before the end of the last compaction, it would discard too much.
-  if (now - compacting_at_ <= options_.sizes_age_max) return;
-  limits_ = UpdateLimits(limits_, parts_.member_sizes(), usage);
+  if (compacting_at_ == now) return;
+  std::vector<HistoryLimit> limits = UpdateLimits(limits_, parts_.member_sizes(), usage);
+  if (now - compacting_at_ > options_.sizes_age_max) {
+    limits_ = limits;
+  } else {
+    // With sizes from before the end of the last compaction, it would discard too much. The memory
+    // is measured here, so it need not wait.
+    std::erase_if(limits, [](const auto& each) { return each.kind == HistoryLimit::Kind::kQuota; });
+  }
   if (!parts_.is_leader() && !parts_.is_follower()) return;
   const CompactorRole role = parts_.is_leader() ? CompactorRole::kLeader : CompactorRole::kFollower;
-  if (const auto early = DecideEarlyCompaction(history_, limits_, role)) CompactEarly(*early);
+  if (const auto early = DecideEarlyCompaction(history_, limits, role)) CompactEarly(*early);
 }
 
 void AutoCompactor::CompactEarly(const EarlyCompaction& early) {

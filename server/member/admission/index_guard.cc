@@ -55,15 +55,6 @@ uint64_t SumOverPuts(const etcdserverpb::TxnRequest& txn,
   });
 }
 
-Deletion LargestLease(const lease::Lessor& lessor) {
-  Deletion largest;
-  for (const lease::LeaseSize& size : lessor.LargeLeases()) {
-    const Deletion deletion{size.keys, size.key_bytes};
-    if (deletion.bytes() > largest.bytes()) largest = deletion;
-  }
-  return largest;
-}
-
 // The least limit, in steps of the smallest one, at which a busy member can hold so many bytes.
 uint64_t LimitToHold(uint64_t bytes, uint64_t limit = kMemoryLimitBytesMin) {
   while (bytes + EmptyMemberBytes(DivideMemory(limit)) >= limit) limit += kMemoryLimitBytesMin;
@@ -127,7 +118,7 @@ IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
 void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
                         const Others& others) {
   largest_lease_ = LargestLease(lessor);
-  lease_bytes_ = lessor.bytes() + largest_lease_.bytes();
+  lease_bytes_ = LeaseBytes(lessor);
   exempt_bytes_ = std::min(lessor.bytes_without_keys(), ExemptBytesMax(budget_));
   bytes_ = stats.key_bytes + lease_bytes_;
   keys_ = stats.index_keys;

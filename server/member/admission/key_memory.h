@@ -8,6 +8,8 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "server/lease/lessor.h"
+#include "server/member/admission/write_costs.h"
 #include "server/os/memory/memory_budget.h"
 
 namespace etcdd::server {
@@ -23,6 +25,20 @@ inline constexpr uint64_t kKeyMemoryFullStep = 63;
 inline uint64_t AcceptedKeyBytesMax(const MemoryBudget& budget, uint64_t auth_bytes) {
   const uint64_t step = budget.index_bytes_max / kKeyMemorySteps;
   return std::min((kKeyMemoryRefusingStep - 1) * step, Less(budget.pool_bytes, auth_bytes + step));
+}
+
+inline Deletion LargestLease(const lease::Lessor& lessor) {
+  Deletion largest;
+  for (const lease::LeaseSize& size : lessor.LargeLeases()) {
+    const Deletion deletion{size.keys, size.key_bytes};
+    if (deletion.bytes() > largest.bytes()) largest = deletion;
+  }
+  return largest;
+}
+
+// What leases take of the memory for keys, with the reserve for the end of the largest one.
+inline uint64_t LeaseBytes(const lease::Lessor& lessor) {
+  return lessor.bytes() + LargestLease(lessor).bytes();
 }
 
 }  // namespace etcdd::server

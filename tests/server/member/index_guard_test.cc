@@ -41,7 +41,7 @@ class IndexGuardTest : public ::testing::Test {
     TxnRequest txn;
     auto* range = txn.add_success()->mutable_request_delete_range();
     range->set_key("key10");
-    range->set_range_end("key13");
+    range->set_range_end("key11");
     ASSERT_TRUE(member_.Txn(txn).ok());
   }
 
@@ -71,12 +71,13 @@ TEST_F(IndexGuardTest, NewKeysAreRefusedAndNothingElse) {
 }
 
 TEST_F(IndexGuardTest, OneWriteFollowsALargeDeletionSoThatOneCompactionFreesItsKeys) {
+  member_.options.memory.index_bytes_max = 160'000;
   ASSERT_TRUE(member_.Start().ok());
   Fill();
   ASSERT_TRUE(member_.Delete("key0").ok());
   EXPECT_FALSE(member_.Put("new", "v").ok()) << "that deletion frees too little";
   DeleteManyKeys();
-  EXPECT_FALSE(member_.Put(std::string(1000, 'k'), "v").ok());
+  EXPECT_FALSE(member_.Put(std::string(2500, 'k'), "v").ok());
   const OutcomePointer first = member_.PutLater("first", "v");
   const OutcomePointer concurrent = member_.TxnLater(PutInTxn("concurrent"));
   member_.clock.AdvanceBy(absl::Seconds(1));
@@ -89,6 +90,7 @@ TEST_F(IndexGuardTest, OneWriteFollowsALargeDeletionSoThatOneCompactionFreesItsK
 }
 
 TEST_F(IndexGuardTest, ATxnThatWritesNothingIsNotTheWriteAfterADeletion) {
+  member_.options.memory.index_bytes_max = 160'000;
   ASSERT_TRUE(member_.Start().ok());
   Fill();
   DeleteManyKeys();

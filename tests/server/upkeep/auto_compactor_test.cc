@@ -2,6 +2,7 @@
 
 #include "server/upkeep/auto_compactor.h"
 
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -45,6 +46,30 @@ class AutoCompactorTest : public ::testing::Test {
   std::vector<int64_t> compacted_;
   std::unique_ptr<AutoCompactor> compactor_;
 };
+
+TEST_F(AutoCompactorTest, OnlyTheQuotaWaitsForNewSizesAfterACompaction) {
+  HistoryUsage usage{.revision = 100, .compact_revision = 1, .history = {900, 900}};
+  usage.all_bytes = usage.index_bytes = 900;
+  MemberSize member{1, 900, 1000, 0};
+  AutoCompactor::Parts parts;
+  parts.strand = &strand_;
+  parts.clock = &clock_;
+  parts.is_leader = [] { return true; };
+  parts.usage = [&usage] { return usage; };
+  parts.member_sizes = [&member] { return std::vector{member}; };
+  parts.save_samples = [](const std::string&) {};
+  parts.compact = [this](int64_t revision, auto) { compacted_.push_back(revision); };
+  AutoCompactionOptions options;
+  options.retention_min = absl::Seconds(1);
+  options.sizes_age_max = absl::Minutes(1);
+  AutoCompactor compactor(std::move(parts), options);
+  compactor.Start();
+  clock_.AdvanceBy(absl::Seconds(10));
+  EXPECT_TRUE(compacted_.empty());
+  member.key_bytes_max = 1000;
+  clock_.AdvanceBy(absl::Seconds(1));
+  EXPECT_EQ(compacted_.size(), 1U);
+}
 
 TEST_F(AutoCompactorTest, PeriodicKeepsOnePeriodAndStartsAfterOne) {
   Start({CompactionMode::kPeriodic, absl::Hours(2), 0});

@@ -1,7 +1,6 @@
 #include "server/member/admission/disk_plan.h"
 
 #include <algorithm>
-#include <ranges>
 
 #include "server/base/check.h"
 #include "server/health/facts.h"
@@ -56,9 +55,11 @@ uint64_t NeededPutBytes(const DiskStatus& status, uint64_t next_put_bytes) {
 
 // The least free space whose share takes so many bytes of puts.
 uint64_t FreeBytesFor(uint64_t put_bytes, const base::DiskDemands& demands) {
-  const auto sizes = std::views::iota(uint64_t{0}, uint64_t{1} << 50);
-  return *std::ranges::partition_point(
-      sizes, [&](uint64_t free) { return base::DivideDisk(free, demands).put_bytes < put_bytes; });
+  uint64_t too_few = 0;
+  for (uint64_t step = uint64_t{1} << 50; step > 0; step /= 2) {
+    if (base::DivideDisk(too_few + step, demands).put_bytes < put_bytes) too_few += step;
+  }
+  return too_few + 1;
 }
 
 bool IsFreeSpaceLow(const DiskFacts& facts) {

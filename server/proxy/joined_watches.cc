@@ -63,7 +63,8 @@ struct SharedWatch {
 bool Watcher::live() const { return shared_ != nullptr && shared_->live; }
 
 JoinedWatches::JoinedWatches(Upstream* upstream, const KeySpace* space,
-                             base::Counter* shared_events, RequestStart start, bool resumes)
+                             base::Counter* shared_events, RequestStart start, bool resumes,
+                             std::vector<uint64_t> silent_members)
     : upstream_(upstream),
       space_(space),
       shared_events_(shared_events),
@@ -73,7 +74,7 @@ JoinedWatches::JoinedWatches(Upstream* upstream, const KeySpace* space,
       refresh_timer_([this] { Refresh(); }),
       resume_timer_([this] { Resume(); }),
       no_leader_timer_([this] { FailClients(base::ApiError(base::ErrorId::kNoLeader)); }) {
-  Open();
+  Open(std::move(silent_members));
 }
 
 JoinedWatches::~JoinedWatches() = default;
@@ -84,10 +85,16 @@ void JoinedWatches::RemoveClient(Client* client) {
                 [client](const PendingProgress& pending) { return pending.client == client; });
 }
 
-void JoinedWatches::Open() {
+std::optional<uint64_t> JoinedWatches::SilentMember() const {
+  if (request_ == nullptr || creating_.empty()) return std::nullopt;
+  if (upstream_->loop().now() - silent_since_ < kCreationWaitMax) return std::nullopt;
+  return request_->member();
+}
+
+void JoinedWatches::Open(std::vector<uint64_t> silent_members) {
   answered_ = false;
   creating_.clear();
-  request_ = upstream_->Start(start_, /*repeatable=*/true, this);
+  request_ = upstream_->Start(start_, /*repeatable=*/true, this, std::move(silent_members));
   // Without a watch, only a member that does not look at the watches answers this (WATCH-036).
   SendProgressRequest();
   progress_comes_early_ = false;
@@ -103,7 +110,7 @@ void JoinedWatches::Open() {
 }
 
 void JoinedWatches::Resume() {
-  Open();
+  Open(/*silent_members=*/{});
   if (!shared_.empty()) return;
   // Only an answer shows that a member has taken the stream, and each creation gets one.
   auto probe = std::make_unique<SharedWatch>(WatchSpec{std::string(1, '\0'), ""});
@@ -128,6 +135,7 @@ void JoinedWatches::Create(std::unique_ptr<SharedWatch> shared) {
   etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
   create.set_progress_notify(true);
   create.set_watch_id(shared->id);
+  if (creating_.empty()) silent_since_ = upstream_->loop().now();
   creating_.push_back(shared->id);
   shared_.emplace(shared->id, std::move(shared));
   Send(request);
@@ -171,6 +179,7 @@ void JoinedWatches::Drop(SharedWatch* shared) {
 void JoinedWatches::OnMessage(std::string_view message) {
   WatchResponse response;
   if (!ParseWatchResponse(message, *space_, &response)) return;
+  silent_since_ = upstream_->loop().now();
   no_leader_timer_.Cancel();
   if (!std::exchange(answered_, true)) progress_comes_early_ = !response.created();
   if (response.header().revision() >= header_.revision()) header_ = response.header();

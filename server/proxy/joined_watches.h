@@ -18,6 +18,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -45,6 +46,8 @@ inline constexpr absl::Duration kResumeDelay = absl::Milliseconds(500);
 // After a member has ended the watches with `no leader`, their clients get that error unless
 // another member takes the watches within this time.
 inline constexpr absl::Duration kOtherLeaderWaitMax = absl::Seconds(3);
+// A member counts as silent once it owes the answer to a creation and has sent nothing for so long.
+inline constexpr absl::Duration kCreationWaitMax = absl::Seconds(1);
 // A fragmented response of up to this size is reassembled and sent to all watchers. Each watcher
 // reads a longer one by itself (long_response.h).
 inline constexpr size_t kGatheredBytesMax = 8 << 20;
@@ -114,8 +117,9 @@ class JoinedWatches final : private AnswerHandler {
   // the watches may go on elsewhere after a lost connection (a token may have run out by then: its
   // owner must know).
   // `shared_events` counts events that came once for several clients.
+  // The stream begins at one of `silent_members` only if no other member takes it.
   JoinedWatches(Upstream* upstream, const KeySpace* space, base::Counter* shared_events,
-                RequestStart start, bool resumes);
+                RequestStart start, bool resumes, std::vector<uint64_t> silent_members);
   ~JoinedWatches();
   JoinedWatches(const JoinedWatches&) = delete;
   JoinedWatches& operator=(const JoinedWatches&) = delete;
@@ -126,6 +130,8 @@ class JoinedWatches final : private AnswerHandler {
   bool unused() const { return clients_.empty(); }
   // Its clients were told; nothing more comes.
   bool failed() const { return failed_; }
+  // The number of its member, if that is silent.
+  std::optional<uint64_t> SilentMember() const;
 
   // Begins the watch, or goes on with one that was left out. Nothing is called from within Add.
   void Add(Watcher* watcher);
@@ -148,7 +154,7 @@ class JoinedWatches final : private AnswerHandler {
   void OnMessage(std::string_view message) override;
   void OnEnd(RequestEnd end) override;
 
-  void Open();
+  void Open(std::vector<uint64_t> silent_members);
   void Resume();
   void Create(std::unique_ptr<SharedWatch> shared);
   // The same watch anew, from another revision.
@@ -189,6 +195,7 @@ class JoinedWatches final : private AnswerHandler {
   std::map<int64_t, std::unique_ptr<SharedWatch>> shared_;  // by the id at the member
   std::map<WatchSpec, std::vector<SharedWatch*>> by_spec_;  // created ones
   std::deque<int64_t> creating_;  // ids that the member has not answered yet, dropped ones too
+  absl::Duration silent_since_;   // the latest message, or when creating_ got its first id
   std::vector<Client*> clients_;
   std::vector<PendingProgress> pending_progress_;
   net::Timer progress_timer_;

@@ -420,8 +420,10 @@ const Upstream::Member* Upstream::FirstConnected(const std::vector<uint64_t>& tr
 }
 
 std::unique_ptr<Upstream::Request> Upstream::Start(RequestStart start, bool repeatable,
-                                                   AnswerHandler* handler) {
+                                                   AnswerHandler* handler,
+                                                   std::vector<uint64_t> tried) {
   std::unique_ptr<Request> request(new Request(this, std::move(start), repeatable, handler));
+  request->tried_ = std::move(tried);
   request->SendOrWait();
   return request;
 }

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -82,6 +83,10 @@ class Upstream {
     void Hold(bool hold);
     // Whether its member was allowed to hold it. Such a stream stays there in a later outage, too.
     bool may_be_held() const { return may_be_held_; }
+    // The number of the member that has it, if one does.
+    std::optional<uint64_t> member() const {
+      return state_ == State::kSent ? std::optional(tried_.back()) : std::nullopt;
+    }
 
    private:
     friend class Upstream;
@@ -133,8 +138,10 @@ class Upstream {
   // `repeatable`: it does no harm if several members carry the request out. `handler` must live
   // until its OnEnd or the end of the request; it is not called from within Start or Send, and may
   // destroy the request. A request that finds the queue full ends with base::RetryElsewhere.
-  // The caller destroys the request at its deadline.
-  std::unique_ptr<Request> Start(RequestStart start, bool repeatable, AnswerHandler* handler);
+  // The caller destroys the request at its deadline. The members whose numbers are in `tried` count
+  // as having had it, so the others get it first.
+  std::unique_ptr<Request> Start(RequestStart start, bool repeatable, AnswerHandler* handler,
+                                 std::vector<uint64_t> tried = {});
 
   // A unary request keeps itself alive. This tells it that nobody waits for the answer any more.
   using Cancel = absl::AnyInvocable<void()>;

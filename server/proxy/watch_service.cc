@@ -1,6 +1,7 @@
 #include "server/proxy/watch_service.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -312,14 +313,20 @@ size_t WatchService::watches() const {
 
 JoinedWatches* WatchService::JoinedFor(const Metadata& metadata) {
   const auto [first, last] = joined_.equal_range(metadata);
+  std::vector<uint64_t> silent_members;
   for (auto it = first; it != last; ++it) {
-    if (!it->second->failed()) return it->second.get();
+    JoinedWatches* const joined = it->second.get();
+    if (joined->failed()) continue;
+    const std::optional<uint64_t> silent = joined->SilentMember();
+    if (!silent.has_value()) return joined;
+    silent_members.push_back(*silent);
+    if (silent_members.size() >= upstream_->connected().size()) return joined;
   }
   RequestStart start;
   start.method = "/etcdserverpb.Watch/Watch";
   start.metadata = metadata;
   auto made = std::make_unique<JoinedWatches>(upstream_, space_, &shared_events_, std::move(start),
-                                              !HasToken(metadata));
+                                              !HasToken(metadata), std::move(silent_members));
   return joined_.emplace(metadata, std::move(made))->second.get();
 }
 

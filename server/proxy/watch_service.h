@@ -31,6 +31,8 @@ class WatchService {
   class Session;
   class ClientWatch;
 
+  // Clients with equal metadata share a stream. While its member is silent, new clients get another
+  // stream elsewhere, up to as many streams as there are connected members.
   JoinedWatches* JoinedFor(const Metadata& metadata);
   // Destroys it once it has no client.
   void LeaveJoined(JoinedWatches* joined, JoinedWatches::Client* client);

@@ -29,6 +29,7 @@ class MockMember(grpc.GenericRpcHandler):
 
     def __init__(self, error=None):
         self.error = error
+        self.answers_watches = True
         self.paths = []
         self.early = []  # for each request, whether it has asked for an early refusal
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(16), [self])
@@ -46,6 +47,8 @@ class MockMember(grpc.GenericRpcHandler):
             for request in requests:
                 if not path.endswith("/Watch"):
                     yield b""
+                elif not self.answers_watches:
+                    continue
                 elif (watch := api.WatchRequest.FromString(request)).HasField("create_request"):
                     yield api.serialized(api.message("WatchResponse")(
                         created=True, watch_id=watch.create_request.watch_id))
@@ -166,6 +169,24 @@ class ProxyOutageTest(ProxyTest):
         promote = self.in_front_of(*members).MemberPromote
         self.assert_code(*NO_LEADER, promote, b"", timeout=SECONDS)
         self.assertEqual(sum(len(m.paths) for m in members), 1)
+
+    # --- a member hangs
+
+    def test_new_clients_leave_out_a_member_that_does_not_answer_watches(self):
+        members = self.mock(), self.mock()
+        client = self.in_front_of(*members)
+        self.assertTrue(next(self.stream(client.Watch, WATCH)).created)
+        silent, serving = members if members[0].paths else reversed(members)
+        silent.answers_watches = False
+        client.put(b"k", b"")  # so the silent member is next in turn
+
+        def new_watch_has_left():
+            self.stream(client.Watch, WATCH)
+            return "/etcdserverpb.Watch/Watch" in serving.paths
+
+        self.until("a new watch goes to the other member", new_watch_has_left)
+        self.assertTrue(next(self.stream(client.Watch, WATCH)).created)
+        self.assertEqual([m.paths.count("/etcdserverpb.Watch/Watch") for m in members], [1, 1])
 
     # --- a member loses its leader
 

@@ -21,13 +21,14 @@ using Stage = server::ParseAdmission::Stage;
 
 // A Txn that takes more is checked before it is built too, so that an invalid one takes nothing.
 constexpr uint64_t kUncheckedTxnBytesMax = 16 << 20;
-// Before a Txn takes more, the allocator returns what is free.
+// Before a Txn takes more, the allocator returns what is free, if memory is short.
 constexpr uint64_t kLargeTxnBytes = 16 << 20;
 
 // What a large Txn has freed has other sizes than what is allocated next, so little would be
 // reused. If this fails, the allocator returns it some seconds later.
-void ReturnFreedMemoryOfLoop() {
-  if (mallctl != nullptr) mallctl("arena.0.purge", nullptr, nullptr, nullptr, 0);
+void ReturnFreedMemory() {
+  // 4096 stands for all arenas: the readers have built the reply before in theirs.
+  if (mallctl != nullptr) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
 }
 
 }  // namespace
@@ -40,10 +41,12 @@ class WideTxnQueue::Parsed {
 
   bool writes() const { return cost_.writes; }
   bool has_trial() const { return cost_.writes && cost_.reads; }
-  bool is_large() const { return cost_.peak_bytes > kLargeTxnBytes; }
+  bool needs_freed_memory() const {
+    return booking_->is_tight() && cost_.peak_bytes > kLargeTxnBytes;
+  }
   // On the worker.
   absl::Status Read(std::string_view body, int ops_max, uint64_t bytes_max) {
-    if (is_large()) ReturnFreedMemoryOfLoop();
+    if (needs_freed_memory()) ReturnFreedMemory();
     const base::InLoopArena in_loop_arena;
     if (cost_.parsed_bytes > kUncheckedTxnBytesMax) {
       ETCDD_RETURN_IF_ERROR(CheckTxnBytes(body, ops_max));
@@ -103,9 +106,9 @@ void WideTxnQueue::Parse(Request request, std::shared_ptr<Parsed> parsed, Serve 
     const TxnRequest* const txn = parsed->txn();
     auto release = [this, alive = lifetime_.token(), parsed](const TxnRequest* /*txn*/) mutable {
       // Its trial has left garbage, and apply comes next on that thread.
-      const bool has_garbage = parsed->is_large() && parsed->has_trial();
+      const bool has_garbage = parsed->needs_freed_memory() && parsed->has_trial();
       parsed.reset();
-      if (alive && has_garbage && !member_->stopped()) decider_->Post(ReturnFreedMemoryOfLoop);
+      if (alive && has_garbage && !member_->stopped()) decider_->Post(ReturnFreedMemory);
     };
     serve({txn, std::move(release)}, turn);
   };

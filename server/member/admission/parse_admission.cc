@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/base/check.h"
+#include "server/member/admission/client_reading.h"
 #include "server/os/memory/memory_budget.h"
 
 namespace etcdd::server {
@@ -13,23 +14,27 @@ using Turn = base::MemoryQueue::Turn;
 
 // Txns of so many bytes keep the workers busy; more would only raise the peak.
 constexpr uint64_t kPreparingBytesMax = 16 << 20;
-// A Txn up to this size may be parsed while another is applied.
-constexpr uint64_t kBesideApplyBytesMax = 4 << 20;
-
-constexpr AdmissionQueue::Decision kLacksMemory{Turn::kAllWait, /*lacks_memory=*/true};
+// A wide Txn that takes more is large.
+constexpr uint64_t kWideBytesMax = 4 << 20;
 
 }  // namespace
 
-ParseAdmission::Booking::Booking(ParseAdmission* admission, base::MemoryQueue::Permit permit)
+// The permit is dropped. It counts for its owner, who must then leave more free, so the Txn's reply
+// would wait for it.
+ParseAdmission::Booking::Booking(ParseAdmission* admission, Lane* lane,
+                                 base::MemoryQueue::Permit permit)
     : admission_(admission),
       alive_(admission->lifetime_.token()),
-      queue_(std::move(permit.all)),
-      own_(queue_.get()),
-      bytes_(Positive(permit.reserved.bytes())) {
-  // Without an owner: a client that holds more must leave more free, so its reply would wait.
+      lane_(lane),
+      owner_(base::MemoryOwner::Share(permit.reserved.owner())),
+      bytes_(Positive(permit.reserved.bytes())),
+      is_first_(owner_ == nullptr || !lane->bookings.contains(owner_.get())),
+      is_tight_(bytes_ > admission->Room() / 8) {
   permit.reserved.Set(0);
-  own_.Set(bytes_);
-  admission_->preparing_ += bytes_;
+  ++lane_->bookings[owner_.get()];
+  lane_->bytes += bytes_;
+  lane_->preparing_bytes += bytes_;
+  if (is_first_) lane_->first_bytes += bytes_;
   admission_->UpdateAccounts();
 }
 
@@ -38,10 +43,14 @@ void ParseAdmission::Booking::MoveTo(Stage stage) {
   const Stage left = std::exchange(stage_, stage);
   if (!alive_ || stage == left) return;
   std::multiset<uint64_t>& proposed = admission_->proposed_;
-  if (left == Stage::kPreparing) admission_->preparing_ -= bytes_;
+  if (left == Stage::kPreparing) lane_->preparing_bytes -= bytes_;
   if (left == Stage::kProposed) proposed.erase(proposed.find(bytes_));
   if (stage == Stage::kProposed) proposed.insert(bytes_);
-  if (stage >= Stage::kProposed) own_.Set(0);
+  if (left < Stage::kProposed && stage >= Stage::kProposed) {
+    lane_->bytes -= bytes_;
+    if (is_first_) lane_->first_bytes -= bytes_;
+    if (--lane_->bookings[owner_.get()] == 0) lane_->bookings.erase(owner_.get());
+  }
   admission_->UpdateAccounts();
   admission_->LetInSoon();
 }
@@ -50,13 +59,15 @@ ParseAdmission::ParseAdmission(base::Strand* strand, const base::Clock* clock,
                                base::ClientMemory* clients, absl::Duration timeout,
                                std::function<bool()> is_applying)
     : strand_(strand),
+      clock_(clock),
       clients_(clients),
       is_applying_(std::move(is_applying)),
-      narrow_(nullptr, clock, timeout),
-      wide_(nullptr, clock, timeout) {}
+      narrow_(clock, timeout),
+      wide_(clock, timeout),
+      large_(clock, timeout) {}
 
 uint64_t ParseAdmission::BookedBytes() const {
-  return narrow_.bytes() + wide_.bytes() + (proposed_.empty() ? 0 : *proposed_.rbegin());
+  return narrow_.bytes + wide_.bytes + large_.bytes + (proposed_.empty() ? 0 : *proposed_.rbegin());
 }
 
 uint64_t ParseAdmission::Room() const {
@@ -75,54 +86,76 @@ void ParseAdmission::UpdateAccounts() {
   }
 }
 
-AdmissionQueue::Decision ParseAdmission::DecideNarrow(uint64_t bytes) const {
-  const bool are_few = narrow_.bytes() <= Positive(clients_->reserve_bytes / 4);
-  return are_few || BookedBytes() + bytes <= Room() / 2 ? AdmissionQueue::Decision() : kLacksMemory;
+bool ParseAdmission::HasRoom(const Lane& lane, uint64_t bytes) const {
+  const uint64_t needed = BookedBytes() + bytes;
+  if (needed <= Room() / 2) return true;
+  // A few always run, whatever larger Txns and the busiest clients hold.
+  if (&lane != &large_) return lane.first_bytes <= Positive(clients_->reserve_bytes / 4);
+  // Requests are left out: those that wait here would wait for themselves.
+  const int64_t replies = clients_->transient.bytes() - clients_->requests() - in_pool_.bytes();
+  return !HoldsLarge() && (needed <= Room() || replies <= clients_->reserve_bytes);
 }
 
-AdmissionQueue::Decision ParseAdmission::DecideWide(uint64_t bytes) {
-  if (preparing_ > 0 && preparing_ + bytes > kPreparingBytesMax) return {Turn::kAllWait};
-  const bool is_alone = wide_.bytes() == 0 && proposed_.empty();
-  if (bytes > kBesideApplyBytesMax && !is_alone && is_applying_()) return {Turn::kAllWait};
-  // Apply may begin to parse a proposed one at any moment, so two of these would be held at once.
-  const bool is_one_proposed = !proposed_.empty() && *proposed_.rbegin() > kPreparingBytesMax;
-  if (bytes > kPreparingBytesMax && is_one_proposed) return kLacksMemory;
-  const uint64_t needed = BookedBytes() + bytes;
-  if (needed > Room() / 2) {
-    // Requests are left out: those that wait here would wait for themselves.
-    const int64_t replies = clients_->transient.bytes() - clients_->requests() - in_pool_.bytes();
-    if (!is_alone || (needed > Room() && replies > clients_->reserve_bytes)) return kLacksMemory;
+bool ParseAdmission::HoldsLarge() const {
+  return large_.bytes > 0 || (!proposed_.empty() && *proposed_.rbegin() > kWideBytesMax);
+}
+
+AdmissionQueue::Decision ParseAdmission::Decide(const Lane& lane,
+                                                const base::MemoryQueue::Waiter& txn) {
+  const uint64_t needed = BookedBytes() + txn.bytes;
+  if (txn.owner != nullptr && lane.bookings.contains(txn.owner.get()) && needed > Room() / 4 &&
+      lane.bytes + txn.bytes > Positive(clients_->reserve_bytes / 4)) {
+    return {Turn::kSkipOwner};
+  }
+  if (lane.preparing_bytes > 0 && lane.preparing_bytes + txn.bytes > kPreparingBytesMax) {
+    return {Turn::kAllWait};
+  }
+  if (&lane == &large_ && HoldsLarge() && is_applying_()) return {Turn::kAllWait};
+  if (!HasRoom(lane, txn.bytes)) {
+    // Memory that waits only for a slow link does come.
+    const absl::Duration now = clock_->Monotonic();
+    const auto reads = [now](const auto& holder) { return IsReadingReplies(holder.first, now); };
+    return {Turn::kAllWait, /*lacks_memory=*/!IsReadingReplies(txn.owner.get(), now) &&
+                                std::ranges::none_of(lane.bookings, reads)};
   }
   // Freed memory of the Txn before still counts for the kernel, but the next one reuses it.
   const bool fits_beside_caches =
       evictable_ == 0 || needed + evictable_ <= Room() ||
-      bytes <= Positive(clients_->resident_bytes_max - clients_->held());
-  if (fits_beside_caches) return {};
-  wanted_ = bytes;
-  return kLacksMemory;
+      txn.bytes <= Positive(clients_->resident_bytes_max - clients_->held());
+  if (&lane == &narrow_ || fits_beside_caches) return {};
+  wanted_ = std::max(wanted_, txn.bytes);
+  return {Turn::kAllWait, /*lacks_memory=*/true};
 }
 
 void ParseAdmission::Ask(base::MemoryOwner* owner, uint64_t bytes, bool is_wide,
                          OnBooking on_booking) {
   if (!stopped_.ok()) return on_booking(stopped_);
-  auto book = [this, then = std::move(on_booking)](
+  Lane* lane = &narrow_;
+  if (is_wide) lane = bytes > kWideBytesMax ? &large_ : &wide_;
+  auto book = [this, lane, then = std::move(on_booking)](
                   absl::StatusOr<base::MemoryQueue::Permit> permit) mutable {
     if (!permit.ok()) return then(permit.status());
-    then(std::make_shared<Booking>(this, *std::move(permit)));
+    then(std::make_shared<Booking>(this, lane, *std::move(permit)));
   };
-  (is_wide ? wide_ : narrow_).Add(owner, bytes, std::move(book));
+  lane->queue.Add(owner, bytes, std::move(book));
   LetIn();
+}
+
+bool ParseAdmission::HasWaiting() const {
+  return narrow_.queue.waiting() + wide_.queue.waiting() + large_.queue.waiting() > 0;
 }
 
 void ParseAdmission::LetIn() {
   // A request that asks from a callback is served by the running check, or by the next.
   if (!std::exchange(letting_in_, true)) {
     wanted_ = 0;
-    narrow_.LetIn([this](const auto& next) { return DecideNarrow(next.bytes); });
-    if (wide_.LetIn([this](const auto& next) { return DecideWide(next.bytes); })) wanted_ = 0;
+    for (Lane* const lane : {&narrow_, &wide_, &large_}) {
+      lane->queue.LetIn([&](const auto& next) { return Decide(*lane, next); });
+    }
+    if (!HasWaiting()) wanted_ = 0;
     letting_in_ = false;
   }
-  if (narrow_.waiting() + wide_.waiting() == 0 || std::exchange(look_posted_, true)) return;
+  if (!HasWaiting() || std::exchange(look_posted_, true)) return;
   strand_->PostAfter(kAdmissionInterval, lifetime_.Guard([this] {
     look_posted_ = false;
     LetIn();
@@ -131,7 +164,7 @@ void ParseAdmission::LetIn() {
 
 // Posted, because the memory of a booking that ends may be freed only after it.
 void ParseAdmission::LetInSoon() {
-  if (narrow_.waiting() + wide_.waiting() == 0 || std::exchange(is_posted_soon_, true)) return;
+  if (!HasWaiting() || std::exchange(is_posted_soon_, true)) return;
   strand_->Post(lifetime_.Guard([this] {
     is_posted_soon_ = false;
     LetIn();
@@ -140,8 +173,7 @@ void ParseAdmission::LetInSoon() {
 
 void ParseAdmission::Stop(const absl::Status& status) {
   stopped_ = status;
-  narrow_.RefuseAll(status);
-  wide_.RefuseAll(status);
+  for (Lane* const lane : {&narrow_, &wide_, &large_}) lane->queue.RefuseAll(status);
 }
 
 }  // namespace etcdd::server

@@ -7,8 +7,12 @@
 // connections. A Txn that needs more runs alone. Its excess counts for the process, so that cached
 // values make way, but not for the pool, so that it gets no other request refused.
 //
-// Apply parses a wide Txn again. A large one waits while apply does that for an earlier one, so
-// that the member holds one of them at a time. It does not wait for the earlier one's commit.
+// A booking may last as long as its client's link is slow. So clients that hold one already get
+// more only within a quarter; beyond it they wait for their own, without a timeout. Narrow, wide
+// and large Txns have a lane each, so none waits behind a larger kind.
+//
+// Apply parses a wide Txn again. A large one waits while apply does that for an earlier one. It
+// waits for the earlier one's commit only if the two do not fit together.
 //
 // A Txn books once, so it never waits here while it holds a booking. Its reply does not wait for
 // bookings either (read_admission.h).
@@ -20,6 +24,7 @@
 #include <memory>
 #include <set>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -33,6 +38,8 @@
 namespace etcdd::server {
 
 class ParseAdmission {
+  struct Lane;
+
  public:
   // In order. A booking may skip stages.
   enum class Stage {
@@ -44,19 +51,23 @@ class ParseAdmission {
 
   class Booking {
    public:
-    Booking(ParseAdmission* admission, base::MemoryQueue::Permit permit);
+    Booking(ParseAdmission* admission, Lane* lane, base::MemoryQueue::Permit permit);
     ~Booking() { MoveTo(Stage::kEnded); }
     Booking(const Booking&) = delete;
     Booking& operator=(const Booking&) = delete;
 
     void MoveTo(Stage stage);
+    // Whether the member has too little memory to keep what this Txn frees.
+    bool is_tight() const { return is_tight_; }
 
    private:
     ParseAdmission* const admission_;
     const base::Lifetime::Token alive_;
-    const std::shared_ptr<base::MemoryAccount> queue_;
-    base::MemoryAccount own_;  // in `queue_`; empty from kProposed on
+    Lane* const lane_;
+    const std::shared_ptr<base::MemoryOwner> owner_;
     const uint64_t bytes_;
+    const bool is_first_;  // its owner held no other in the lane
+    const bool is_tight_;
     Stage stage_ = Stage::kPreparing;
   };
   using OnBooking = absl::AnyInvocable<void(absl::StatusOr<std::shared_ptr<Booking>> booking)>;
@@ -66,7 +77,7 @@ class ParseAdmission {
                  absl::Duration timeout, std::function<bool()> is_applying);
 
   // Calls `on_booking` now or later. It gets an error if the wait times out (admission_queue.h), or
-  // if the server stops. A narrow Txn (apply/wide_txn.h) never waits behind a wide one.
+  // if the server stops. `is_wide`: see apply/wide_txn.h.
   void Ask(base::MemoryOwner* owner, uint64_t bytes, bool is_wide, OnBooking on_booking);
   // Fails all waiting and future requests with `status`.
   void Stop(const absl::Status& status);
@@ -81,24 +92,38 @@ class ParseAdmission {
   uint64_t excess_bytes() const { return static_cast<uint64_t>(excess_.bytes()); }
 
  private:
-  // What is booked, by the queues' permits and for apply.
+  // Its figures leave out the bookings from kProposed on.
+  struct Lane {
+    Lane(const base::Clock* clock, absl::Duration timeout) : queue(nullptr, clock, timeout) {}
+
+    AdmissionQueue queue;
+    uint64_t bytes = 0;
+    uint64_t first_bytes = 0;
+    uint64_t preparing_bytes = 0;
+    absl::flat_hash_map<const base::MemoryOwner*, int> bookings;
+  };
+
+  // What is booked, in the lanes and for apply.
   uint64_t BookedBytes() const;
   // What bookings and replies may take together.
   uint64_t Room() const;
   void UpdateAccounts();
-  AdmissionQueue::Decision DecideNarrow(uint64_t bytes) const;
-  AdmissionQueue::Decision DecideWide(uint64_t bytes);
+  bool HasRoom(const Lane& lane, uint64_t bytes) const;
+  AdmissionQueue::Decision Decide(const Lane& lane, const base::MemoryQueue::Waiter& txn);
+  bool HoldsLarge() const;
+  bool HasWaiting() const;
   void LetIn();
   void LetInSoon();
 
   base::Strand* const strand_;
+  const base::Clock* const clock_;
   base::ClientMemory* const clients_;
   const std::function<bool()> is_applying_;
   base::MemoryAccount in_pool_{&clients_->transient};
   base::MemoryAccount excess_;
-  AdmissionQueue narrow_;
-  AdmissionQueue wide_;
-  uint64_t preparing_ = 0;            // bytes in that stage
+  Lane narrow_;
+  Lane wide_;
+  Lane large_;
   std::multiset<uint64_t> proposed_;  // the bytes of each booking in that stage
   uint64_t evictable_ = 0;
   uint64_t wanted_ = 0;

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
+#include "server/member/admission/client_reading.h"
 
 namespace etcdd::server {
 namespace {
@@ -20,9 +21,6 @@ constexpr uint64_t kBusyBytes = 16 << 20;
 constexpr int kBusyReplies = 2;
 // A read does not wait for replies that are more than so many times as long.
 constexpr uint64_t kAwaitedLengthRatio = 4;
-// Nor for a reply that has stalled so long: its client may want to read a later one first. Each
-// such reply lets one more be built, so a read passes many stalled ones in a few seconds.
-constexpr absl::Duration kStalledReplyTime = absl::Seconds(1);
 // One slow client does not hold up the next backup. One thread reads for all, so more gain nothing.
 constexpr uint64_t kBackupsMin = 2;
 constexpr uint64_t kBackupsMax = 8;
@@ -103,6 +101,8 @@ void ReadAdmission::Ask(base::MemoryOwner* owner, uint64_t bytes,
   LetIn();
 }
 
+// A read does not wait for a stalled reply: its client may want to read a later one first. Each
+// such reply lets one more be built, so a read passes many stalled ones in a few seconds.
 bool ReadAdmission::IsConnectionBusy(const base::MemoryQueue::Waiter& read) const {
   if (read.owner == nullptr || read.bytes <= kSmallReadBytes) return false;
   const absl::Duration now = clock_->Monotonic();
@@ -120,10 +120,7 @@ bool ReadAdmission::IsConnectionBusy(const base::MemoryQueue::Waiter& read) cons
 }
 
 bool ReadAdmission::IsReading(const base::MemoryOwner* owner) const {
-  const absl::Duration now = clock_->Monotonic();
-  return owner != nullptr && std::ranges::any_of(owner->long_replies, [&](const auto& reply) {
-           return now - reply.second.changed_at < kStalledReplyTime;
-         });
+  return IsReadingReplies(owner, clock_->Monotonic());
 }
 
 AdmissionQueue::Decision ReadAdmission::Decide(size_t lane, uint64_t room,

@@ -147,6 +147,13 @@ class WideTxnTest(case.ProcessesTest):
         self.answer_twelve_within_128_mib(api.TxnRequest(
             success=[{"request_put": {"key": b"done"}}] + [GET] * 60_000, failure=[GET] * 60_000))
 
+    def test_twelve_nested_writes_stay_within_the_limit(self):
+        def nested(op):
+            return {"request_txn": {"success": [op] * 42}}
+        gets = nested(nested(GET))
+        self.answer_twelve_within_128_mib(api.TxnRequest(
+            success=[{"request_put": {"key": b"done"}}] + [gets] * 41, failure=[gets] * 42))
+
     def test_as_json(self):
         m = self.member().start()
         ops = [{"request_put": {"key": base64.b64encode(key).decode()}} for key in KEYS]

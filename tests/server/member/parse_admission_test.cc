@@ -27,9 +27,9 @@ class ParseAdmissionTest : public ::testing::Test {
   };
   using TxnPointer = std::shared_ptr<Txn>;
 
-  TxnPointer Ask(uint64_t bytes, bool is_wide = true) {
+  TxnPointer Ask(uint64_t bytes, bool is_wide = true, base::MemoryOwner* owner = nullptr) {
     auto txn = std::make_shared<Txn>();
-    admission_->Ask(nullptr, bytes, is_wide, [txn](auto booking) {
+    admission_->Ask(owner, bytes, is_wide, [txn](auto booking) {
       txn->status = booking.status();
       if (booking.ok()) txn->booking = *std::move(booking);
     });
@@ -73,16 +73,51 @@ TEST_F(ParseAdmissionTest, ALargeTxnIsNotParsedWhileAnEarlierOneIsApplied) {
   EXPECT_NE(second->booking, nullptr);
 }
 
-TEST_F(ParseAdmissionTest, TheLargestTxnsTakeTheirMemoryOneAfterTheOther) {
+TEST_F(ParseAdmissionTest, TheLargestTxnsShareACommitIfBothFit) {
   clients_.open_bytes_max = 4000 * kMB;
   const TxnPointer first = Ask(50 * kMB);
   first->booking->MoveTo(Stage::kProposed);
-  EXPECT_NE(Ask(15 * kMB)->booking, nullptr);
   const TxnPointer second = Ask(50 * kMB);
-  EXPECT_EQ(second->booking, nullptr);
-  first->booking.reset();
-  Wait();
-  EXPECT_NE(second->booking, nullptr);
+  ASSERT_NE(second->booking, nullptr);
+  EXPECT_FALSE(second->booking->is_tight());
+}
+
+TEST_F(ParseAdmissionTest, AWideTxnDoesNotWaitBehindLargeOnes) {
+  const std::vector large = {Ask(200 * kMB), Ask(200 * kMB)};
+  EXPECT_NE(Ask(2 * kMB)->booking, nullptr);
+}
+
+TEST_F(ParseAdmissionTest, SlowClientsWaitForTheirOwnBookingsAndOthersPass) {
+  std::vector<TxnPointer> txns;
+  for (const bool is_wide : {false, true}) {
+    const auto slow = std::make_shared<base::MemoryOwner>();
+    for (int i = 0; i < 100; ++i) {
+      txns.push_back(Ask(kMB, is_wide, slow.get()));
+      if (txns.back()->booking != nullptr) txns.back()->booking->MoveTo(Stage::kAnswering);
+    }
+  }
+  const auto other = std::make_shared<base::MemoryOwner>();
+  EXPECT_NE(Ask(15 * kMB, /*is_wide=*/true, other.get())->booking, nullptr);
+  clients_.unread_text.Set(70 * kMB);
+  clock_.AdvanceBy(2 * kTimeout);
+  for (const bool is_wide : {false, true}) {
+    EXPECT_NE(Ask(kMB, is_wide, other.get())->booking, nullptr);
+  }
+  for (const TxnPointer& txn : txns) ASSERT_EQ(txn->status, absl::OkStatus());
+}
+
+TEST_F(ParseAdmissionTest, AWaitForAClientThatReadsDoesNotTimeOut) {
+  const auto slow = std::make_shared<base::MemoryOwner>();
+  const TxnPointer first = Ask(30 * kMB, /*is_wide=*/true, slow.get());
+  first->booking->MoveTo(Stage::kAnswering);
+  const TxnPointer second = Ask(30 * kMB);
+  for (int i = 0; i < 40; ++i) {
+    slow->long_replies[1].changed_at = clock_.Monotonic();
+    clock_.AdvanceBy(absl::Milliseconds(500));
+  }
+  EXPECT_EQ(second->status, absl::OkStatus());
+  clock_.AdvanceBy(2 * kTimeout);
+  EXPECT_EQ(second->status, MemoryTimeoutError());
 }
 
 TEST_F(ParseAdmissionTest, TxnsThatStayParsedWaitForMemoryUntilTheTimeout) {

@@ -311,16 +311,29 @@ size_t WatchService::watches() const {
   return watches;
 }
 
+std::vector<uint64_t> WatchService::SilentMembers() const {
+  std::vector<uint64_t> members;
+  for (const auto& [metadata, joined] : joined_) {
+    const std::optional<uint64_t> silent = joined->SilentMember();
+    if (silent.has_value() && std::ranges::find(members, *silent) == members.end()) {
+      members.push_back(*silent);
+    }
+  }
+  return members;
+}
+
 JoinedWatches* WatchService::JoinedFor(const Metadata& metadata) {
   const auto [first, last] = joined_.equal_range(metadata);
-  std::vector<uint64_t> silent_members;
+  JoinedWatches* at_silent_member = nullptr;
   for (auto it = first; it != last; ++it) {
     JoinedWatches* const joined = it->second.get();
     if (joined->failed()) continue;
-    const std::optional<uint64_t> silent = joined->SilentMember();
-    if (!silent.has_value()) return joined;
-    silent_members.push_back(*silent);
-    if (silent_members.size() >= upstream_->connected().size()) return joined;
+    if (!joined->SilentMember().has_value()) return joined;
+    at_silent_member = joined;
+  }
+  std::vector<uint64_t> silent_members = SilentMembers();
+  if (at_silent_member != nullptr && silent_members.size() >= upstream_->connected().size()) {
+    return at_silent_member;
   }
   RequestStart start;
   start.method = "/etcdserverpb.Watch/Watch";

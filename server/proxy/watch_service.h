@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <vector>
 
 #include "server/proxy/caller.h"
 #include "server/proxy/joined_watches.h"
@@ -31,8 +32,10 @@ class WatchService {
   class Session;
   class ClientWatch;
 
+  // The members at which any stream is silent, each once.
+  std::vector<uint64_t> SilentMembers() const;
   // Clients with equal metadata share a stream. While its member is silent, new clients get another
-  // stream elsewhere, up to as many streams as there are connected members.
+  // stream elsewhere, unless all connected members are silent.
   JoinedWatches* JoinedFor(const Metadata& metadata);
   // Destroys it once it has no client.
   void LeaveJoined(JoinedWatches* joined, JoinedWatches::Client* client);

@@ -187,6 +187,11 @@ class ProxyOutageTest(ProxyTest):
         self.until("a new watch goes to the other member", new_watch_has_left)
         self.assertTrue(next(self.stream(client.Watch, WATCH)).created)
         self.assertEqual([m.paths.count("/etcdserverpb.Watch/Watch") for m in members], [1, 1])
+        for number in range(2):  # a stream of its own for each token
+            self.stream(client.Watch, WATCH, (("token", str(number)),))
+        self.until("both streams arrive", lambda: 4 == sum(
+            m.paths.count("/etcdserverpb.Watch/Watch") for m in members))
+        self.assertEqual(silent.paths.count("/etcdserverpb.Watch/Watch"), 1)
 
     # --- a member loses its leader
 
@@ -259,9 +264,11 @@ class ProxyOutageTest(ProxyTest):
         """A client of a proxy in front of `mocks` and of a member that has lost its leader."""
         alone, *others = self.started(3).members
         client = self.in_front_of(alone, *mocks)
+        self.until("a write", lambda: self.clients[alone].put(b"k", b""))
+        before = alone.log_text().count("cannot serve")
         for m in others:
             m.kill()
-        self.until("the leader is lost", lambda: "cannot serve" in alone.log_text())
+        self.until("the leader is lost", lambda: alone.log_text().count("cannot serve") > before)
         return alone, client
 
     def test_without_a_quorum_each_client_gets_the_answer_of_the_member(self):

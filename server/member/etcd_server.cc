@@ -173,10 +173,12 @@ void EtcdServer::MakeClusterParts() {
           .raft_status = [this] { return own_.raft->Status(); },
           .storage_wait = [this] { return own_.apply->HeldByStorage(); },
           .rank = [this](uint64_t id) { return own_.leader_priority->RankOf(id); },
-          .can_serve =
+          .serves =
               [this](uint64_t id) {
+                using enum Leadership::Serves;
                 const MemberFacts& member = own_.overview->facts().Of(id);
-                return !member.cannot_serve && !member.disk_is_out_of_space;
+                if (!member.cannot_serve && !member.disk_is_out_of_space) return kAll;
+                return member.takes_deletes ? kDeletes : kNothing;
               }},
       Leadership::Options{.election_timeout = options_.election_ticks * options_.tick_interval,
                           .request_timeout = options_.RequestTimeout()});

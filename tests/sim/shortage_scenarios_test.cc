@@ -178,6 +178,34 @@ TEST_P(ShortageScenario, EachMemberHasItsAllowanceAndMoreSpaceOrMemoryTakesNoFew
   Finish();
 }
 
+TEST_P(ShortageScenario, ALeaderThatCannotApplyHandsOverToTheMemberThatCan) {
+  StartMembers();
+  SimMember* const stuck = Leader();
+  Put(stuck, "k", "v");
+  SimMember* serving = stuck;
+  while (serving == stuck) serving = &member(static_cast<int>(random_->Uniform(kMembers)));
+  // The leader's disk fills last, so that it finds no voter with space.
+  for (SimMember* const each : sim_->cluster().Active()) {
+    if (each != stuck) each->disk().Fill({.memtable_bytes_max = kMiB, .memtables_bytes = 2 * kMiB});
+  }
+  RunFor(kRequestTimeout);
+  stuck->disk().Fill({.memtable_bytes_max = kMiB, .memtables_bytes = 2 * kMiB});
+  EXPECT_TRUE(IsNoSpace(sim_->Ask(serving, NextPut(1))));
+  RunFor(kRequestTimeout);
+  ASSERT_TRUE(stuck->server().is_leader());
+  for (SimMember* const each : sim_->cluster().Active()) {
+    if (each != serving) each->disk().shortage()->memtables_bytes = 3 * kMiB;
+  }
+  Operation remove;
+  remove.request.add_success()->mutable_request_delete_range()->set_key("k");
+  for (int i = 0; i < 3; ++i) sim_->Ask(serving, remove);
+  // Only the leader lets leases expire.
+  EXPECT_TRUE(RunUntil(6 * kRequestTimeout, [&] { return serving->server().is_leader(); }))
+      << DescribeMembers();
+  for (SimMember* const each : sim_->cluster().Active()) each->disk().Repair();
+  Finish();
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, ShortageScenario, ::testing::Range(0, 30));
 
 }  // namespace

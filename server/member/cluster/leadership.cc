@@ -212,12 +212,12 @@ uint64_t Leadership::Successor(uint64_t failed) const {
   uint64_t best = 0;
   // A failing storage leaves one try, and the preferred site may share it.
   const bool uses_priorities = !parts_.member->stopped() && StorageKeepsUp();
-  std::tuple<bool, bool, uint64_t, uint64_t, absl::Duration> best_rank;
+  std::tuple<bool, Serves, uint64_t, uint64_t, absl::Duration> best_rank;
   for (const raft::PeerStatus& peer : status.peers) {
     if (peer.id == status.id || peer.learner || !Reaches(peer.id)) continue;
     const absl::Duration since =
         parts_.network->ActiveSince(peer.id).value_or(absl::InfiniteDuration());
-    const std::tuple rank(AnswersHeartbeats(peer.id), parts_.can_serve(peer.id),
+    const std::tuple rank(AnswersHeartbeats(peer.id), parts_.serves(peer.id),
                           uses_priorities && peer.id != failed ? parts_.rank(peer.id) : 0,
                           std::min(peer.match, status.hard_state.commit), -since);
     if (best != 0 && rank <= best_rank) continue;

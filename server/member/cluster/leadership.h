@@ -34,6 +34,8 @@ inline constexpr char kStorageHealthPath[] = "/etcdd/storage-health";
 class Leadership {
  public:
   // Borrowed, outliving this.
+  // The worst comes first.
+  enum class Serves { kNothing, kDeletes, kAll };
   struct Parts {
     base::Strand* strand = nullptr;
     const base::Clock* clock = nullptr;
@@ -49,7 +51,7 @@ class Leadership {
     // As LeaderPriority::RankOf.
     std::function<uint64_t(uint64_t id)> rank = [](uint64_t) { return 0U; };
     // As the member last reported.
-    std::function<bool(uint64_t id)> can_serve = [](uint64_t) { return true; };
+    std::function<Serves(uint64_t id)> serves = [](uint64_t) { return Serves::kAll; };
   };
   struct Options {
     absl::Duration election_timeout;
@@ -124,7 +126,7 @@ class Leadership {
   void FinishHandOver(absl::AnyInvocable<void()> done);
   void FinishGivingUp();
   // Another voter that is reachable; 0: there is none. Best is one that answers heartbeats, then
-  // one that can serve, then one with a higher priority, then one that has all committed entries,
+  // one that serves more, then one with a higher priority, then one with all committed entries,
   // then the one that has been connected longest. The priority of `failed` does not count.
   uint64_t Successor(uint64_t failed = raft::kNoNode) const;
   void WatchWal();

@@ -156,17 +156,16 @@ void AutoCompactor::CheckLimits() {
   const HistoryUsage& usage = history_.usage();
   if (running_ || usage.is_compacting || usage.compact_revision != compacted) compacting_at_ = now;
   if (compacting_at_ == now) return;
-  std::vector<HistoryLimit> limits = UpdateLimits(limits_, parts_.member_sizes(), usage);
-  if (now - compacting_at_ > options_.sizes_age_max) {
-    limits_ = limits;
-  } else {
-    // With sizes from before the end of the last compaction, it would discard too much. The memory
-    // is measured here, so it need not wait.
-    std::erase_if(limits, [](const auto& each) { return each.kind == HistoryLimit::Kind::kQuota; });
+  std::vector<MemberSize> members = parts_.member_sizes();
+  if (now - compacting_at_ <= options_.sizes_age_max) {
+    // With sizes from before the end of the last compaction, it would discard too much. So each
+    // quota counts as it was last known.
+    for (MemberSize& member : members) member.size_bytes = 0;
   }
+  limits_ = UpdateLimits(limits_, members, usage);
   if (!parts_.is_leader() && !parts_.is_follower()) return;
   const CompactorRole role = parts_.is_leader() ? CompactorRole::kLeader : CompactorRole::kFollower;
-  if (const auto early = DecideEarlyCompaction(history_, limits, role)) CompactEarly(*early);
+  if (const auto early = DecideEarlyCompaction(history_, limits_, role)) CompactEarly(*early);
 }
 
 void AutoCompactor::CompactEarly(const EarlyCompaction& early) {

@@ -44,10 +44,16 @@ std::optional<EarlyCompaction> DecideForLimit(const HistorySamples& samples,
   const auto after = std::ranges::lower_bound(old, wanted, {}, freed_at);
   ETCDD_CHECK(after != old.end());
   const absl::Duration kept = samples.now() - after->at;
+  const auto up_to = [&](int64_t revision) {
+    if (limit.kind == LimitKind::kQuota || revision == old.back().revision) {
+      return EarlyCompaction{revision, limit, kept};
+    }
+    // A compaction keeps the keys that its own revision has deleted.
+    const auto next = std::ranges::upper_bound(old, revision, {}, &Sample::revision);
+    return EarlyCompaction{revision + 1, limit, samples.now() - next->at};
+  };
   // One delete may hold all that memory. A member that refuses keys cannot wait for several tries.
-  if (limit.kind == LimitKind::kKeyMemory && used > capacity) {
-    return EarlyCompaction{after->revision, limit, kept};
-  }
+  if (limit.kind == LimitKind::kKeyMemory && used > capacity) return up_to(after->revision);
   // Between two samples all revisions count as equally large. So do those before the first one.
   const bool is_first = after == old.begin();
   const int64_t from = is_first ? samples.usage().compact_revision : (after - 1)->revision;
@@ -55,7 +61,7 @@ std::optional<EarlyCompaction> DecideForLimit(const HistorySamples& samples,
   const double spared_share = (freed_at(*after) - wanted) / (freed_at(*after) - freed_from);
   const auto spared =
       static_cast<int64_t>(spared_share * static_cast<double>(after->revision - from));
-  return EarlyCompaction{after->revision - spared, limit, kept};
+  return up_to(after->revision - spared);
 }
 
 }  // namespace

@@ -71,6 +71,27 @@ TEST_F(AutoCompactorTest, OnlyTheQuotaWaitsForNewSizesAfterACompaction) {
   EXPECT_EQ(compacted_.size(), 1U);
 }
 
+TEST_F(AutoCompactorTest, AKnownQuotaCountsBetweenFrequentCompactions) {
+  HistoryUsage usage{.revision = 100, .compact_revision = 1, .all_bytes = 100, .history = {}};
+  AutoCompactor::Parts parts;
+  parts.strand = &strand_;
+  parts.clock = &clock_;
+  parts.is_leader = [] { return true; };
+  parts.usage = [&usage] { return usage; };
+  parts.member_sizes = [] { return std::vector{MemberSize{1, 100, 1000, 0}}; };
+  parts.save_samples = [](const std::string&) {};
+  parts.compact = [this](int64_t revision, auto) { compacted_.push_back(revision); };
+  AutoCompactionOptions options;
+  options.retention_min = absl::Seconds(1);
+  options.sizes_age_max = absl::Seconds(4);
+  AutoCompactor compactor(std::move(parts), options);
+  compactor.Start();
+  clock_.AdvanceBy(absl::Seconds(10));
+  usage = {.revision = 200, .compact_revision = 2, .all_bytes = 900, .history = {800, 0}};
+  clock_.AdvanceBy(absl::Seconds(2));
+  EXPECT_EQ(compacted_.size(), 1U);
+}
+
 TEST_F(AutoCompactorTest, PeriodicKeepsOnePeriodAndStartsAfterOne) {
   Start({CompactionMode::kPeriodic, absl::Hours(2), 0});
   Live(119);

@@ -165,6 +165,20 @@ TEST_F(HistoryPlanTest, OneCompactionFreesADeleteForAMemberThatRefusesKeys) {
   EXPECT_EQ(Decide({WithKeyMemory(1, 1'000'000)}), usage_.revision);
 }
 
+TEST_F(HistoryPlanTest, ItCompactsAfterAnOldDeleteSinceTheRevisionOfACompactionStays) {
+  Rewrite(1, 0);
+  usage_.index_bytes = usage_.history.index_bytes = 400'000;
+  Rewrite(1, 0);
+  const int64_t deletion = usage_.revision;
+  Rewrite(1, 0);
+  Rewrite(300, 0, 0);
+  for (const uint64_t bytes : {800'000, 1'010'000}) {
+    usage_.index_bytes = bytes;
+    Rewrite(1, 0);
+    EXPECT_EQ(Decide({WithKeyMemory(1, 1'000'000)}), deletion + 1);
+  }
+}
+
 TEST_F(HistoryPlanTest, TheLimitsOfAMemberThatIsDownCountUntilItIsRemoved) {
   CreateAndDelete(100, 1000);
   EXPECT_EQ(Decide({{1, usage_.all_bytes, kQuota, 200'000}}), 0);

@@ -157,10 +157,13 @@ void AutoCompactor::CheckLimits() {
   if (running_ || usage.is_compacting || usage.compact_revision != compacted) compacting_at_ = now;
   if (compacting_at_ == now) return;
   std::vector<MemberSize> members = parts_.member_sizes();
-  if (now - compacting_at_ <= options_.sizes_age_max) {
-    // With sizes from before the end of the last compaction, it would discard too much. So each
-    // quota counts as it was last known.
+  // With sizes from before the end of the last compaction, it would discard too much. So each quota
+  // counts as it was last known, but frequent compactions do not prolong that.
+  sizes_ignored_for_ += interval;
+  if (std::max(now - compacting_at_, sizes_ignored_for_) <= options_.sizes_age_max) {
     for (MemberSize& member : members) member.size_bytes = 0;
+  } else {
+    sizes_ignored_for_ = absl::ZeroDuration();
   }
   limits_ = UpdateLimits(limits_, members, usage);
   if (!parts_.is_leader() && !parts_.is_follower()) return;

@@ -109,6 +109,7 @@ class AutoCompactor {
   absl::Duration saved_at_ = -absl::InfiniteDuration();
   std::vector<HistoryLimit> limits_;
   absl::Duration compacting_at_ = -absl::InfiniteDuration();  // when that was last seen
+  absl::Duration sizes_ignored_for_;
   EarlyCompaction last_early_;
   absl::Duration last_early_at_ = -absl::InfiniteDuration();
   bool running_ = false;

@@ -71,14 +71,15 @@ TEST_F(AutoCompactorTest, OnlyTheQuotaWaitsForNewSizesAfterACompaction) {
   EXPECT_EQ(compacted_.size(), 1U);
 }
 
-TEST_F(AutoCompactorTest, AKnownQuotaCountsBetweenFrequentCompactions) {
+TEST_F(AutoCompactorTest, FrequentCompactionsDoNotHideAFillingQuota) {
   HistoryUsage usage{.revision = 100, .compact_revision = 1, .all_bytes = 100, .history = {}};
+  MemberSize member{1, 10, 1000, 0};  // the data compresses well at first
   AutoCompactor::Parts parts;
   parts.strand = &strand_;
   parts.clock = &clock_;
   parts.is_leader = [] { return true; };
   parts.usage = [&usage] { return usage; };
-  parts.member_sizes = [] { return std::vector{MemberSize{1, 100, 1000, 0}}; };
+  parts.member_sizes = [&member] { return std::vector{member}; };
   parts.save_samples = [](const std::string&) {};
   parts.compact = [this](int64_t revision, auto) { compacted_.push_back(revision); };
   AutoCompactionOptions options;
@@ -88,7 +89,8 @@ TEST_F(AutoCompactorTest, AKnownQuotaCountsBetweenFrequentCompactions) {
   compactor.Start();
   clock_.AdvanceBy(absl::Seconds(10));
   usage = {.revision = 200, .compact_revision = 2, .all_bytes = 900, .history = {800, 0}};
-  clock_.AdvanceBy(absl::Seconds(2));
+  member.size_bytes = 900;
+  for (int i = 0; i < 6; ++i, ++usage.compact_revision) clock_.AdvanceBy(absl::Seconds(1));
   EXPECT_EQ(compacted_.size(), 1U);
 }
 

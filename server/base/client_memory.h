@@ -60,6 +60,7 @@ struct ClientMemory : ClientLimits {
   uint64_t arrivals = 0;      // requests that have become complete, or were given up
   bool reads_wait = false;    // until clients have read earlier replies
   bool watches_wait = false;  // ... or events
+  bool txns_wait = false;     // large ones, whose bytes stay in `unanswered` until replies leave
   uint64_t refusals = 0;      // for lack of room
   bool has_warned = false;    // of them, since there was room
   absl::flat_hash_set<MemoryOwner*> connections;

@@ -21,9 +21,6 @@
 namespace etcdd::server {
 namespace {
 
-// Stands for all arenas (jemalloc's MALLCTL_ARENAS_ALL).
-constexpr char kPurgeAll[] = "arena.4096.purge";
-
 // Keys that are passed in one step of giving back values.
 constexpr uint64_t kKeysPerStep = 4096;
 constexpr int kRoundsPerSecond = 10;
@@ -31,13 +28,6 @@ constexpr uint64_t kWorthReturningBytes = uint64_t{4} << 20;
 // In a small heap, values and buffers keep taking each other's pages. Between arenas, each such
 // page would cost a fault (ADR 0003).
 constexpr uint64_t kValuesArenaLimitBytesMin = uint64_t{2} << 30;
-
-void ReturnFreedMemory() {
-  if (mallctl == nullptr) return;
-  if (mallctl(kPurgeAll, nullptr, nullptr, nullptr, 0) != 0) {
-    ETCDD_LOG(kDebug, "failed to give freed memory back");
-  }
-}
 
 // The allocator returns an arena's free pages only while that arena is used. Puts of long values
 // may end for good.
@@ -106,7 +96,7 @@ DaemonMemory::DaemonMemory(base::FileSystem& fs, const Config& config)
       told_bytes_(config.memory_limit_bytes),
       found_(OrPartOfMachine(Find())),
       budget_(Divide(found_.bytes)) {
-  ReturnFreedMemory();  // of an earlier run in this process
+  base::ReturnFreedMemory();  // of an earlier run in this process
   if (found_.bytes >= kValuesArenaLimitBytesMin) base::MakeValuesArena();
 }
 
@@ -260,7 +250,7 @@ void DaemonMemory::ShrinkCaches(LocalMember* server, base::Strand* loop, base::S
   const bool is_needed = process > usable / 8 * 7 || server->memory().is_awaited();
   if (low_rounds_ >= kRoundsPerSecond || is_needed) {
     other_bytes_peak_ = others;
-    ReturnFreedMemory();
+    base::ReturnFreedMemory();
     process = AnonymousBytes(fs_);
   }
   mvcc::Store& store = server->store();
@@ -268,7 +258,7 @@ void DaemonMemory::ShrinkCaches(LocalMember* server, base::Strand* loop, base::S
   bool has_evicted = false;
   while (!stopped_ && store.GiveBack(kKeysPerStep)) has_evicted = true;
   // Whoever the values have made way for waits until the process is smaller.
-  if (has_evicted && (has_grown || process > usable)) ReturnFreedMemory();
+  if (has_evicted && (has_grown || process > usable)) base::ReturnFreedMemory();
   strand->PostAfter(absl::Seconds(1) / kRoundsPerSecond,
                     [=, this] { ShrinkCaches(server, loop, strand, round + 1); });
 }

@@ -100,6 +100,7 @@ class Connection final : private SessionHost,
   ConnectionMemory& open_memory() override { return memory_; }
   void OnInputThrottle() override { WantInput(); }
   bool has_leases() const override { return session_->has_leases(); }
+  bool has_long_reply() const override { return !memory_.owner()->long_replies.empty(); }
   bool reads_for_keepalives() const override { return is_overdue(); }
   void OnReady(uint32_t events) override;
 

@@ -14,6 +14,9 @@
 // A connection with few pending requests is read up to twice the limit, so that a modest client
 // does not wait for a greedy one.
 //
+// A long reply leaves only if the flow-control updates of its client are read. Large Txns that wait
+// for memory may wait for that reply, so its connection is then read up to three times the limit.
+//
 // Keepalives share their socket with the requests that wait. So a connection with leases waits only
 // briefly. Then it is read on, and its session refuses the calls that do not fit.
 //
@@ -54,6 +57,7 @@ class InputThrottle {
     // Tells the client to call MayRead again.
     virtual void OnInputThrottle() = 0;
     virtual bool has_leases() const { return false; }
+    virtual bool has_long_reply() const { return false; }
     // After MayRead has returned true: whether that was only because of its leases.
     bool is_overdue() const { return waits_since_ != absl::InfiniteDuration(); }
 
@@ -104,7 +108,8 @@ class InputThrottle {
   // OnInputThrottle call later.
   bool MayRead(Requests requests, Client* client) {
     const bool caches_shrink = memory_->held() > memory_->resident_bytes_max;
-    if (caches_shrink || (IsClosed(requests) && !HasTurn(requests, client))) {
+    if ((caches_shrink || (IsClosed(requests) && !HasTurn(requests, client))) &&
+        !HoldsUpTxns(client)) {
       const absl::Duration waited = loop_->now() - client->waits_since_;
       if (waited >= kKeepAliveDelayMax && client->has_leases()) return true;
       if (waited < kInputThrottleWaitMax) {
@@ -130,6 +135,10 @@ class InputThrottle {
     // Requests that others have left unfinished count only when the pool is nearly full.
     const bool is_short = memory_->free() < memory_->reserve_bytes / 2;
     return (is_short ? memory_->requests() : memory_->unanswered.bytes()) >= 2 * most;
+  }
+  bool HoldsUpTxns(const Client* client) const {
+    return memory_->txns_wait && client->has_long_reply() &&
+           memory_->requests() < 3 * memory_->RequestWindow();
   }
   // Whether the client has or gets a time slice. There are slices only while complete requests hold
   // less than a quarter of the limit: answering them would free too little.

@@ -7,6 +7,7 @@
 #include "proto/parse_request.h"
 #include "server/apply/request_reader.h"
 #include "server/base/status_macros.h"
+#include "server/base/threads/arenas.h"
 #include "server/base/threads/loop_arena.h"
 #include "server/member/memory_accounting.h"
 #include "server/rpc/txn_cost.h"
@@ -21,15 +22,9 @@ using Stage = server::ParseAdmission::Stage;
 
 // A Txn that takes more is checked before it is built too, so that an invalid one takes nothing.
 constexpr uint64_t kUncheckedTxnBytesMax = 16 << 20;
-// Before a Txn takes more, the allocator returns what is free, if memory is short.
+// Before a Txn takes more, the allocator returns what is free, if memory is short. What a large Txn
+// has freed has other sizes than what is allocated next, so little would be reused.
 constexpr uint64_t kLargeTxnBytes = 16 << 20;
-
-// What a large Txn has freed has other sizes than what is allocated next, so little would be
-// reused. If this fails, the allocator returns it some seconds later.
-void ReturnFreedMemory() {
-  // 4096 stands for all arenas: the readers have built the reply before in theirs.
-  if (mallctl != nullptr) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
-}
 
 }  // namespace
 
@@ -46,7 +41,7 @@ class WideTxnQueue::Parsed {
   }
   // On the worker.
   absl::Status Read(std::string_view body, int ops_max, uint64_t bytes_max) {
-    if (needs_freed_memory()) ReturnFreedMemory();
+    if (needs_freed_memory()) base::ReturnFreedMemory();
     const base::InLoopArena in_loop_arena;
     if (cost_.parsed_bytes > kUncheckedTxnBytesMax) {
       ETCDD_RETURN_IF_ERROR(CheckTxnBytes(body, ops_max));
@@ -108,7 +103,7 @@ void WideTxnQueue::Parse(Request request, std::shared_ptr<Parsed> parsed, Serve 
       // Its trial has left garbage, and apply comes next on that thread.
       const bool has_garbage = parsed->needs_freed_memory() && parsed->has_trial();
       parsed.reset();
-      if (alive && has_garbage && !member_->stopped()) decider_->Post(ReturnFreedMemory);
+      if (alive && has_garbage && !member_->stopped()) decider_->Post(base::ReturnFreedMemory);
     };
     serve({txn, std::move(release)}, turn);
   };

@@ -25,6 +25,12 @@ void MakeValuesArena();
 // 0: there is none.
 unsigned ValuesArena();
 
+// Gives the free pages of all arenas back at once. If this fails, they go some seconds later.
+inline void ReturnFreedMemory() {
+  // 4096 is jemalloc's MALLCTL_ARENAS_ALL.
+  if (mallctl != nullptr) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+}
+
 // False: the arena of the calling thread cannot be told.
 inline bool ReadThreadArena(unsigned* arena) {
   size_t size = sizeof(*arena);

@@ -91,9 +91,11 @@ bool ParseAdmission::HasRoom(const Lane& lane, uint64_t bytes) const {
   if (needed <= Room() / 2) return true;
   // A few always run, whatever larger Txns and the busiest clients hold.
   if (&lane != &large_) return lane.first_bytes <= Positive(clients_->reserve_bytes / 4);
+  // An earlier one may wait long for its client, so the next one need not wait for its answer.
+  if (needed <= Room()) return large_.preparing_bytes == 0;
   // Requests are left out: those that wait here would wait for themselves.
   const int64_t replies = clients_->transient.bytes() - clients_->requests() - in_pool_.bytes();
-  return !HoldsLarge() && (needed <= Room() || replies <= clients_->reserve_bytes);
+  return !HoldsLarge() && replies <= clients_->reserve_bytes;
 }
 
 bool ParseAdmission::HoldsLarge() const {
@@ -112,11 +114,9 @@ AdmissionQueue::Decision ParseAdmission::Decide(const Lane& lane,
   }
   if (&lane == &large_ && HoldsLarge() && is_applying_()) return {Turn::kAllWait};
   if (!HasRoom(lane, txn.bytes)) {
-    // Memory that waits only for a slow link does come.
-    const absl::Duration now = clock_->Monotonic();
-    const auto reads = [now](const auto& holder) { return IsReadingReplies(holder.first, now); };
-    return {Turn::kAllWait, /*lacks_memory=*/!IsReadingReplies(txn.owner.get(), now) &&
-                                std::ranges::none_of(lane.bookings, reads)};
+    // A client that reads slowly waits for its own replies.
+    const bool is_reading = IsReadingReplies(txn.owner.get(), clock_->Monotonic());
+    return {Turn::kAllWait, /*lacks_memory=*/!is_reading};
   }
   // Freed memory of the Txn before still counts for the kernel, but the next one reuses it.
   const bool fits_beside_caches =
@@ -153,6 +153,7 @@ void ParseAdmission::LetIn() {
       lane->queue.LetIn([&](const auto& next) { return Decide(*lane, next); });
     }
     if (!HasWaiting()) wanted_ = 0;
+    clients_->txns_wait = large_.queue.waiting() > 0;
     letting_in_ = false;
   }
   if (!HasWaiting() || std::exchange(look_posted_, true)) return;

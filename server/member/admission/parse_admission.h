@@ -4,8 +4,9 @@
 // its memory before it is parsed, and waits until the pool has room (base/client_memory.h).
 //
 // Bookings share half of what clients may take beyond the reserve; the rest stays for replies and
-// connections. A Txn that needs more runs alone. Its excess counts for the process, so that cached
-// values make way, but not for the pool, so that it gets no other request refused.
+// connections. Large Txns may take that rest too, and one that needs still more runs alone. This
+// excess counts for the process, so that cached values make way, but not for the pool, so that it
+// gets no other request refused.
 //
 // A booking may last as long as its client's link is slow. So clients that hold one already get
 // more only within a quarter; beyond it they wait for their own, without a timeout. Narrow, wide

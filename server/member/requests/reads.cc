@@ -14,6 +14,7 @@
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/threads/arenas.h"
 
 namespace etcdd::server {
 
@@ -42,6 +43,8 @@ void Answer(absl::StatusOr<base::Reply> reply, Done done) {
 
 // A page ends at this part of what replies may take, at the latest.
 constexpr uint64_t kPagePart = 4;
+// A read is large if it may take more than this part.
+constexpr uint64_t kLargePart = 16;
 
 // Less is not worth counting.
 constexpr int64_t kCountedNanoseconds = 10'000;
@@ -107,9 +110,12 @@ void Reads::PostToReader(Job job, ReadAdmission::Permit permit) {
   base::Gauge* const running = &parts_.metrics->long_reads;
   running->Add(1);
   auto read = [lent, running, limits = LimitsOf(bytes, lent->cancelled),
+               is_large = bytes > reply_bytes_max() / kLargePart,
                raft_term = *parts_.applied_term] {
     mvcc::ReadBudget budget(limits);
     absl::StatusOr<base::Reply> reply = lent->read(&budget, raft_term);
+    // The next attempt may run on another thread, which cannot reuse what this one has freed.
+    if (is_large && budget.lack() == Lack::kBytes) base::ReturnFreedMemory();
     running->Add(-1);
     return std::pair(std::move(reply), budget);
   };

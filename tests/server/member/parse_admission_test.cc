@@ -106,22 +106,21 @@ TEST_F(ParseAdmissionTest, SlowClientsWaitForTheirOwnBookingsAndOthersPass) {
   for (const TxnPointer& txn : txns) ASSERT_EQ(txn->status, absl::OkStatus());
 }
 
-TEST_F(ParseAdmissionTest, AWaitForAClientThatReadsDoesNotTimeOut) {
+TEST_F(ParseAdmissionTest, ALargeTxnPassesThatOfASlowClientOrTimesOut) {
   const auto slow = std::make_shared<base::MemoryOwner>();
   const TxnPointer first = Ask(30 * kMB, /*is_wide=*/true, slow.get());
   first->booking->MoveTo(Stage::kAnswering);
-  const TxnPointer second = Ask(30 * kMB);
-  for (int i = 0; i < 40; ++i) {
+  EXPECT_NE(Ask(30 * kMB)->booking, nullptr);
+  const TxnPointer too_large = Ask(60 * kMB);
+  for (int i = 0; i < 16; ++i) {
     slow->long_replies[1].changed_at = clock_.Monotonic();
     clock_.AdvanceBy(absl::Milliseconds(500));
   }
-  EXPECT_EQ(second->status, absl::OkStatus());
-  clock_.AdvanceBy(2 * kTimeout);
-  EXPECT_EQ(second->status, MemoryTimeoutError());
+  EXPECT_EQ(too_large->status, MemoryTimeoutError());
 }
 
 TEST_F(ParseAdmissionTest, TxnsThatStayParsedWaitForMemoryUntilTheTimeout) {
-  const std::vector txns = {Ask(15 * kMB), Ask(15 * kMB), Ask(15 * kMB)};
+  const std::vector txns = {Ask(30 * kMB), Ask(30 * kMB), Ask(30 * kMB)};
   for (const int number : {0, 1}) {
     ASSERT_NE(txns[number]->booking, nullptr);
     txns[number]->booking->MoveTo(Stage::kAnswering);
@@ -144,9 +143,11 @@ TEST_F(ParseAdmissionTest, ATxnLargerThanThePoolRunsAloneAndLeavesRoomForOthers)
   first->booking->MoveTo(Stage::kProposed);
   Wait();
   EXPECT_EQ(second->booking, nullptr);
+  EXPECT_TRUE(clients_.txns_wait);
   first->booking.reset();
   Wait();
   EXPECT_NE(second->booking, nullptr);
+  EXPECT_FALSE(clients_.txns_wait);
 }
 
 TEST_F(ParseAdmissionTest, ATxnWaitsForUnreadRepliesAndForCaches) {
@@ -166,7 +167,10 @@ TEST_F(ParseAdmissionTest, ATxnWaitsForUnreadRepliesAndForCaches) {
 
 TEST_F(ParseAdmissionTest, NarrowTxnsAreBoundedToo) {
   std::vector<TxnPointer> txns(100);
-  for (TxnPointer& txn : txns) txn = Ask(kMB, /*is_wide=*/false);
+  for (TxnPointer& txn : txns) {
+    txn = Ask(kMB, /*is_wide=*/false);
+    if (txn->booking != nullptr) txn->booking->MoveTo(Stage::kAnswering);
+  }
   EXPECT_EQ(admission_->bytes(), 40 * kMB);
   admission_->Stop(base::ApiError(base::ErrorId::kStopped));
   EXPECT_TRUE(base::IsApiError(txns.back()->status, base::ErrorId::kStopped));

@@ -23,11 +23,13 @@ class InputThrottleTest : public ::testing::Test {
     ~Client() { test->throttle_.Remove(this); }
     void OnInputThrottle() override { Read(); }
     bool has_leases() const override { return leases; }
+    bool has_long_reply() const override { return long_reply; }
     void Read() { reads += test->throttle_.MayRead(requests, this) ? 1 : 0; }
     InputThrottleTest* const test;
     const InputThrottle::Requests requests;
     int reads = 0;
     bool leases = false;
+    bool long_reply = false;
   };
 
   InputThrottleTest() { memory_.requests_bytes_max = 1000; }
@@ -57,6 +59,23 @@ TEST_F(InputThrottleTest, ClientsWaitUntilRequestsAreAnswered) {
   Pass(kInputThrottleInterval);
   EXPECT_EQ(busy.reads, 2);
   EXPECT_EQ(throttle_.waiting(), 0u);
+}
+
+TEST_F(InputThrottleTest, AReplyThatWaitingTxnsNeedGetsItsWindowUpdates) {
+  Client replying(this, InputThrottle::Requests::kComplete);
+  Client other(this, InputThrottle::Requests::kComplete);
+  replying.long_reply = true;
+  memory_.unanswered.Set(2999);
+  replying.Read();
+  other.Read();
+  EXPECT_EQ(replying.reads, 0);
+  memory_.txns_wait = true;
+  Pass(kInputThrottleInterval);
+  EXPECT_EQ(replying.reads, 1);
+  EXPECT_EQ(other.reads, 0);
+  memory_.unanswered.Set(3000);
+  replying.Read();
+  EXPECT_EQ(replying.reads, 1);
 }
 
 TEST_F(InputThrottleTest, FirstRequestsComeThrough) {

@@ -28,11 +28,13 @@ HISTORIES_PER_UNPROVEN = 40
 
 
 class Verdicts:
-    """A recorded verdict holds only for the same binary and the same plan."""
+    """A recorded verdict holds only for the same server, checker and plan."""
 
     def __init__(self):
-        binary = pathlib.Path(recorded_case.program_of(OPTIONS.server)).read_bytes()
-        name = f"{OPTIONS.server}-{hashlib.sha256(binary).hexdigest()[:12]}"
+        digest = hashlib.sha256()
+        for program in (recorded_case.program_of(OPTIONS.server), recorded_case.checker()):
+            digest.update(pathlib.Path(program).read_bytes())
+        name = f"{OPTIONS.server}-{digest.hexdigest()[:12]}"
         self.folder = recorded_case.OUTPUT / name
         self.folder.mkdir(parents=True, exist_ok=True)
         self._file = self.folder / "verdicts"

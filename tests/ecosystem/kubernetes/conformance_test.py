@@ -15,11 +15,11 @@ class ConformanceTest(conformance_case.ConformanceCase):
         self.assertEqual(self.run_tests(label, server, suite.entries(suite.SELECTED)), {})
 
     def check_with_kills(self, label, server):
-        """A failed test runs again on a new cluster, since it may have left objects behind."""
+        """An interrupted test runs again on a new cluster: it may have left objects behind."""
         names = suite.entries(suite.SELECTED)
         for attempt in range(1, ATTEMPTS_WITH_KILLS + 1):
             bad = self.run_tests(f"{label}-kills-{attempt}", server, names, kills=True)
-            if set(bad.values()) != {"failed"}:
+            if set(bad.values()) != {suite.INTERRUPTED}:
                 break
             names = list(bad)
         self.assertEqual(bad, {})

@@ -15,6 +15,10 @@ SELECTED = _DATA / "selected.txt"
 NEED_KUBELET = _DATA / "need_kubelet.txt"
 # Most tests wait for a controller, and two of them for five minutes.
 _PROCESSES = 16
+# The state of a test that has failed with an error of a lost member or leader.
+INTERRUPTED = "interrupted"
+_LOST_MEMBER = re.compile("rpc error: code = Unavailable|etcdserver: (request timed out|"
+                          "leader changed|no leader)")
 
 
 def entries(path):
@@ -26,6 +30,13 @@ def entries(path):
 def conformance_tests():
     listed = subprocess.check_output([kube.program("e2e.test"), "--list-tests"], text=True)
     return sorted(re.findall(r"\.go:\d+: (.*\[Conformance\].*)", listed))
+
+
+def _state(test):
+    failure = test.find("failure")
+    if failure is not None and _LOST_MEMBER.search(failure.text or ""):
+        return INTERRUPTED
+    return test.get("status")
 
 
 class Run:
@@ -57,9 +68,9 @@ class Run:
         """Waits for the end. Returns {name: "failed", "skipped", "missing" or the like}."""
         code = self._process.wait()
         if not self._report.exists():
-            print("\na test process has crashed and left no report, so all tests count as failed")
-            return dict.fromkeys(self._names, "failed")
-        states = {test.get("name").removeprefix("[It] "): test.get("status")
+            print("\na test process has crashed and left no report, so no test counts as passed")
+            return dict.fromkeys(self._names, INTERRUPTED)
+        states = {test.get("name").removeprefix("[It] "): _state(test)
                   for test in ElementTree.parse(self._report).iter("testcase")}
         bad = {name: states.get(name, "missing") for name in self._names
                if states.get(name) != "passed"}

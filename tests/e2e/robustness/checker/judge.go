@@ -53,13 +53,22 @@ func judge(folder, timeout string) error {
 		return err
 	}
 	if search := result.Linearization; search.Status == validate.Failure {
-		page := filepath.Join(folder, "history.html")
-		if err := porcupine.VisualizePath(search.Model, search.Info, page); err != nil {
-			return err
+		if err := draw(search.Model, search.Info, filepath.Join(folder, "history.html")); err != nil {
+			log.Warn("cannot draw the history", zap.Error(err))
 		}
 	}
 	found.Verdict, found.Reason = verdict(result)
 	return json.NewEncoder(os.Stdout).Encode(found)
+}
+
+// draw turns a panic of the model into an error, so that the verdict is not lost.
+func draw(of porcupine.Model, info porcupine.LinearizationInfo, page string) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%v", cause)
+		}
+	}()
+	return porcupine.VisualizePath(of, info, page)
 }
 
 // persistedRequests fails for a WAL that it cannot read. etcd's function would leave that one out.

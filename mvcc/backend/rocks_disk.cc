@@ -29,7 +29,7 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
       IOStatus status = Timed([&] { return RocksSpace::BeforeWrite(data.size()); });
       return status.ok() ? AppendInSteps(data, options, debug) : status;
     }
-    const IOStatus status = AppendWithSpace(data, options, debug);
+    IOStatus status = AppendWithSpace(data, options, debug);
     if (!status.ok() && is_manifest_) disk_->has_manifest_failed_ = true;
     return status;
   }

@@ -47,7 +47,9 @@ class LeadershipTest : public PartTest {
       {&strand_, &clock_, &cluster_, &network_, &metrics_, &core_, [](auto done) { done(); },
        [this] { return raft_; }, [] { return absl::ZeroDuration(); },
        [this](uint64_t id) { return id == preferred_ ? 1U : 0U; },
-       [this](uint64_t id) { return id != broken_; }},
+       [this](uint64_t id) {
+         return id == broken_ ? Leadership::Serves::kNothing : Leadership::Serves::kAll;
+       }},
       {kElection, absl::Seconds(7)}};
 };
 

@@ -91,7 +91,7 @@ class ShortageScenario : public Scenario, public ::testing::WithParamInterface<i
 
   Operation Ask(SimMember* through, const Operation& operation) {
     const absl::Duration began = Now();
-    const Operation answer = sim_->Ask(through, operation);
+    Operation answer = sim_->Ask(through, operation);
     EXPECT_LT(Now() - began, kRequestTimeout) << answer.Describe();
     return answer;
   }

@@ -86,20 +86,31 @@ void ParseAdmission::UpdateAccounts() {
   }
 }
 
-bool ParseAdmission::HasRoom(const Lane& lane, uint64_t bytes) const {
+bool ParseAdmission::HasRoom(const Lane& lane, uint64_t bytes, bool is_reading) const {
   const uint64_t needed = BookedBytes() + bytes;
   if (needed <= Room() / 2) return true;
   // A few always run, whatever larger Txns and the busiest clients hold.
   if (&lane != &large_) return lane.first_bytes <= Positive(clients_->reserve_bytes / 4);
   // An earlier one may wait long for its client, so the next one need not wait for its answer.
   if (needed <= Room()) return large_.preparing_bytes == 0;
+  // While it waits so, it takes only the smaller part of what it has booked.
+  const bool passes = !is_reading && BookedBytes() <= Room() && LargeOnesAwaitClients();
+  if (HoldsLarge() && !passes) return false;
   // Requests are left out: those that wait here would wait for themselves.
   const int64_t replies = clients_->transient.bytes() - clients_->requests() - in_pool_.bytes();
-  return !HoldsLarge() && replies <= clients_->reserve_bytes;
+  return bytes <= Room() || replies <= clients_->reserve_bytes;
 }
 
 bool ParseAdmission::HoldsLarge() const {
   return large_.bytes > 0 || (!proposed_.empty() && *proposed_.rbegin() > kWideBytesMax);
+}
+
+bool ParseAdmission::LargeOnesAwaitClients() const {
+  const absl::Duration now = clock_->Monotonic();
+  const auto is_reading = [now](const auto& holder) { return IsReadingReplies(holder.first, now); };
+  const bool is_one_proposed = !proposed_.empty() && *proposed_.rbegin() > kWideBytesMax;
+  return !is_one_proposed && large_.preparing_bytes == 0 &&
+         std::ranges::all_of(large_.bookings, is_reading);
 }
 
 AdmissionQueue::Decision ParseAdmission::Decide(const Lane& lane,
@@ -113,10 +124,11 @@ AdmissionQueue::Decision ParseAdmission::Decide(const Lane& lane,
     return {Turn::kAllWait};
   }
   if (&lane == &large_ && HoldsLarge() && is_applying_()) return {Turn::kAllWait};
-  if (!HasRoom(lane, txn.bytes)) {
+  const bool is_reading = IsReadingReplies(txn.owner.get(), clock_->Monotonic());
+  if (!HasRoom(lane, txn.bytes, is_reading)) {
     // A client that reads slowly waits for its own replies.
-    const bool is_reading = IsReadingReplies(txn.owner.get(), clock_->Monotonic());
-    return {Turn::kAllWait, /*lacks_memory=*/!is_reading};
+    if (is_reading) return {Turn::kSkipOwner};
+    return {Turn::kAllWait, /*lacks_memory=*/true};
   }
   // Freed memory of the Txn before still counts for the kernel, but the next one reuses it.
   const bool fits_beside_caches =

@@ -109,9 +109,12 @@ class ParseAdmission {
   // What bookings and replies may take together.
   uint64_t Room() const;
   void UpdateAccounts();
-  bool HasRoom(const Lane& lane, uint64_t bytes) const;
+  // `is_reading`: the Txn's client still reads earlier replies.
+  bool HasRoom(const Lane& lane, uint64_t bytes, bool is_reading) const;
   AdmissionQueue::Decision Decide(const Lane& lane, const base::MemoryQueue::Waiter& txn);
   bool HoldsLarge() const;
+  // Whether each large Txn waits for a client that still reads earlier replies.
+  bool LargeOnesAwaitClients() const;
   bool HasWaiting() const;
   void LetIn();
   void LetInSoon();

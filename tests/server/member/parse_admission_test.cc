@@ -111,12 +111,26 @@ TEST_F(ParseAdmissionTest, ALargeTxnPassesThatOfASlowClientOrTimesOut) {
   const TxnPointer first = Ask(30 * kMB, /*is_wide=*/true, slow.get());
   first->booking->MoveTo(Stage::kAnswering);
   EXPECT_NE(Ask(30 * kMB)->booking, nullptr);
-  const TxnPointer too_large = Ask(60 * kMB);
+  slow->long_replies[1].changed_at = clock_.Monotonic();
+  const TxnPointer second = Ask(100 * kMB);
+  ASSERT_NE(second->booking, nullptr);
+  second->booking->MoveTo(Stage::kAnswering);
+  const TxnPointer too_large = Ask(100 * kMB);
   for (int i = 0; i < 16; ++i) {
     slow->long_replies[1].changed_at = clock_.Monotonic();
     clock_.AdvanceBy(absl::Milliseconds(500));
   }
   EXPECT_EQ(too_large->status, MemoryTimeoutError());
+}
+
+TEST_F(ParseAdmissionTest, NobodyWaitsBehindTheWaitingTxnOfASlowClient) {
+  const TxnPointer first = Ask(30 * kMB);
+  first->booking->MoveTo(Stage::kAnswering);
+  const auto slow = std::make_shared<base::MemoryOwner>();
+  slow->long_replies[1].changed_at = clock_.Monotonic();
+  const TxnPointer waiting = Ask(60 * kMB, /*is_wide=*/true, slow.get());
+  ASSERT_EQ(waiting->booking, nullptr);
+  EXPECT_NE(Ask(5 * kMB)->booking, nullptr);
 }
 
 TEST_F(ParseAdmissionTest, TxnsThatStayParsedWaitForMemoryUntilTheTimeout) {

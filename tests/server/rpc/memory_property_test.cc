@@ -123,7 +123,7 @@ class MemoryPropertyTest : public AuthServiceTest, public ::testing::WithParamIn
 };
 
 TEST_P(MemoryPropertyTest, AnswersComeInTimeAndMoreMemoryNeverHurts) {
-  const auto random = base::NewSeededRandom(static_cast<uint64_t>(kSeeds + GetParam()));
+  const auto random = base::NewSeededRandom(uint64_t{kSeeds} + static_cast<uint64_t>(GetParam()));
   std::vector<uint64_t> limits = {kMemoryLimitBytesMin + random->Uniform(16 * kMiB)};
   for (const uint64_t step : {32, 128}) {
     limits.push_back(limits.back() + random->Uniform(step * kMiB));

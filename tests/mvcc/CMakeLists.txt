@@ -47,6 +47,12 @@ etcdd_test(OPTIMISED NAME mvcc_store_property_test
   SOURCES store_property_test.cc store_model.cc
   DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_backend etcdd_rocks_backend etcdd_test_support
   TIMEOUT 900)
+foreach(seed 1 2 3)
+  add_test(NAME mvcc_store_model_seed_${seed} COMMAND mvcc_store_property_test)
+  set_tests_properties(mvcc_store_model_seed_${seed}
+    PROPERTIES ENVIRONMENT ETCDD_MVCC_SEED=${seed} TIMEOUT 300)
+  etcdd_core_suite(TESTS mvcc_store_model_seed_${seed} PROGRAMS mvcc_store_property_test)
+endforeach()
 
 etcdd_library(NAME etcdd_index_without_sizes HEADERS index_without_sizes.h DEPENDS etcdd_mvcc)
 etcdd_test(NAME mvcc_usage_test

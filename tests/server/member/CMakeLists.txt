@@ -37,4 +37,4 @@ etcdd_test(NAME member_parts_test
           leader_priority_test.cc serving_rules_test.cc versions_test.cc
   DEPENDS etcdd_mem_backend etcdd_backend etcdd_member etcdd_proto etcdd_test_support)
 
-etcdd_core_suite(TESTS member_parts_test memory_admission_test server_test)
+etcdd_core_suite(TESTS disk_plan_test member_parts_test memory_admission_test server_test)

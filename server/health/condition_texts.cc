@@ -34,7 +34,7 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Free space on the disk, or enlarge it. The member then goes on by itself."},
       {"audit_log_refuses_requests", kCritical,
        "The audit log cannot be written, so changes through this member wait and fail.",
-       "Make room for --audit-log-path, or repair its disk (docs/audit.md)."},
+       "Make room for --audit-log-path, or repair its disk (docs/reference/audit-log.md)."},
       {"key_memory_full", kCritical,
        "The member's memory is full, so it refuses new leases first, and then new keys.",
        kFreeMemory},
@@ -82,8 +82,9 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"member_waits", kCritical,
        "The member serves no clients: it waits for its peers, or converts, restores or repairs "
        "data. It may also wait for free disk space.",
-       "Do what the detail says. Otherwise it goes on by itself (docs/auto-membership.md). If most "
-       "members are corrupt, they cannot repair each other: see docs/damage.md."},
+       "Do what the detail says. Otherwise it goes on by itself (docs/membership.md, \"When a "
+       "member waits\"). If most members are corrupt, they cannot repair each other: see "
+       "docs/damage.md."},
       {"no_quorum", kCritical,
        "Too few voters answer: the cluster is down, or this member is cut off.",
        "Bring the others back; that loses no write. A member that says it is empty has lost its "
@@ -94,7 +95,8 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Fix the conditions above. Without any, an election takes a few seconds."},
       {"quota_exceeded", kWarning, "A prefix has reached its quota.",
        "See the limits with `etcddutl quota list`, and set the quota again with higher ones. That "
-       "also renews the reserve for deletions. Or delete keys there and compact (docs/usage.md)."},
+       "also renews the reserve for deletions. Or delete keys there and compact "
+       "(docs/operations.md, \"Limit a prefix\")."},
       {"client_memory_full", kWarning,
        "The member refuses connections, streams or watches for lack of memory.",
        "Stop the client that holds most, or raise the memory limit (docs/memory.md)."},
@@ -123,7 +125,7 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"requests_time_out", kWarning, "Requests through this member time out.",
        "Look for lost packets, and for a client that overloads it with `etcddutl top --once`."},
       {"audit_log_loses_lines", kWarning, "The audit log cannot be written, or drops lines.",
-       "Make room for --audit-log-path, or repair its disk (docs/audit.md)."},
+       "Make room for --audit-log-path, or repair its disk (docs/reference/audit-log.md)."},
       {"log_loses_lines", kWarning,
        "The member drops lines of its log, because their reader is too slow.",
        "Check the log shipper, or the disk of --log-outputs."},
@@ -181,7 +183,7 @@ absl::Span<const ConditionText> ConditionTexts() {
        "standby, wait until three other voters are ready, then replace it (docs/sites.md)."},
       {"cannot_rejoin", kWarning, "The member would not come back after the loss of its disk.",
        "Correct the flags that the detail names, and restart those members one at a time "
-       "(docs/auto-membership.md)."},
+       "(docs/reference/by-hand.md, \"Enable `auto`\")."},
       {"settings_file_changed", kWarning,
        "A file with settings or secrets differs from what the member uses.",
        "If the change is intended, restart the member. Otherwise put the former content back "

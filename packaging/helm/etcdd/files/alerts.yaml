@@ -308,11 +308,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: the audit log of {{ $labels.instance }} drops lines."
-          description: The disk of --audit-log-path is slow, full or failing (docs/audit.md).
+          description: >-
+            The disk of --audit-log-path is slow, full or failing (docs/reference/audit-log.md).
 
       - alert: etcdAuditLogFails
         expr: increase(etcdd_audit_log_failures_total{job=~".*etcd.*"}[3m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: {{ $labels.instance }} cannot write its audit log."
-          description: Soon its lines are dropped, or requests wait (docs/audit.md).
+          description: Soon its lines are dropped, or requests wait (docs/reference/audit-log.md).

@@ -93,7 +93,7 @@ bool ParseAdmission::HasRoom(const Lane& lane, uint64_t bytes, bool is_reading) 
   if (&lane != &large_) return lane.first_bytes <= Positive(clients_->reserve_bytes / 4);
   // An earlier one may wait long for its client, so the next one need not wait for its answer.
   if (needed <= Room()) return large_.preparing_bytes == 0;
-  // While it waits so, it takes only the smaller part of what it has booked.
+  // If it waits so, it takes only the smaller part of what it has booked.
   const bool passes = !is_reading && BookedBytes() <= Room() && LargeOnesAwaitClients();
   if (HoldsLarge() && !passes) return false;
   // Requests are left out: those that wait here would wait for themselves.
@@ -126,8 +126,8 @@ AdmissionQueue::Decision ParseAdmission::Decide(const Lane& lane,
   if (&lane == &large_ && HoldsLarge() && is_applying_()) return {Turn::kAllWait};
   const bool is_reading = IsReadingReplies(txn.owner.get(), clock_->Monotonic());
   if (!HasRoom(lane, txn.bytes, is_reading)) {
-    // A client that reads slowly waits for its own replies.
-    if (is_reading) return {Turn::kSkipOwner};
+    // Among slow clients, each waits for its own replies. Behind others, a Txn keeps its place.
+    if (is_reading && (&lane != &large_ || LargeOnesAwaitClients())) return {Turn::kSkipOwner};
     return {Turn::kAllWait, /*lacks_memory=*/true};
   }
   // Freed memory of the Txn before still counts for the kernel, but the next one reuses it.

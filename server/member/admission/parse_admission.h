@@ -4,9 +4,9 @@
 // its memory before it is parsed, and waits until the pool has room (base/client_memory.h).
 //
 // Bookings share half of what clients may take beyond the reserve; the rest stays for replies and
-// connections. Large Txns may take that rest too, and one that needs still more runs alone. This
-// excess counts for the process, so that cached values make way, but not for the pool, so that it
-// gets no other request refused.
+// connections. Large Txns may take that rest too. One that needs still more runs alone, or beside
+// those whose clients still read earlier replies. This excess counts for the process, so that
+// cached values make way, but not for the pool, so that it gets no other request refused.
 //
 // A booking may last as long as its client's link is slow. So clients that hold one already get
 // more only within a quarter; beyond it they wait for their own, without a timeout. Narrow, wide
@@ -113,7 +113,7 @@ class ParseAdmission {
   bool HasRoom(const Lane& lane, uint64_t bytes, bool is_reading) const;
   AdmissionQueue::Decision Decide(const Lane& lane, const base::MemoryQueue::Waiter& txn);
   bool HoldsLarge() const;
-  // Whether each large Txn waits for a client that still reads earlier replies.
+  // Whether each large Txn is parsed, and its client still reads earlier replies.
   bool LargeOnesAwaitClients() const;
   bool HasWaiting() const;
   void LetIn();

@@ -35,6 +35,11 @@ class ParseAdmissionTest : public ::testing::Test {
     });
     return txn;
   }
+  std::shared_ptr<base::MemoryOwner> ReadingClient() const {
+    auto client = std::make_shared<base::MemoryOwner>();
+    client->long_replies[1].changed_at = clock_.Monotonic();
+    return client;
+  }
   void Wait() { clock_.AdvanceBy(kAdmissionInterval); }
 
   bool is_applying_ = false;
@@ -124,13 +129,23 @@ TEST_F(ParseAdmissionTest, ALargeTxnPassesThatOfASlowClientOrTimesOut) {
 }
 
 TEST_F(ParseAdmissionTest, NobodyWaitsBehindTheWaitingTxnOfASlowClient) {
-  const TxnPointer first = Ask(30 * kMB);
+  const auto holder = ReadingClient();
+  const TxnPointer first = Ask(30 * kMB, /*is_wide=*/true, holder.get());
   first->booking->MoveTo(Stage::kAnswering);
-  const auto slow = std::make_shared<base::MemoryOwner>();
-  slow->long_replies[1].changed_at = clock_.Monotonic();
-  const TxnPointer waiting = Ask(60 * kMB, /*is_wide=*/true, slow.get());
+  const TxnPointer waiting = Ask(60 * kMB, /*is_wide=*/true, ReadingClient().get());
   ASSERT_EQ(waiting->booking, nullptr);
   EXPECT_NE(Ask(5 * kMB)->booking, nullptr);
+}
+
+TEST_F(ParseAdmissionTest, TheTxnOfASlowClientKeepsItsPlaceBehindThoseOfOthers) {
+  const TxnPointer first = Ask(30 * kMB);
+  first->booking->MoveTo(Stage::kAnswering);
+  const TxnPointer waiting = Ask(60 * kMB, /*is_wide=*/true, ReadingClient().get());
+  const TxnPointer later = Ask(5 * kMB);
+  EXPECT_EQ(later->booking, nullptr);
+  first->booking.reset();
+  Wait();
+  EXPECT_NE(waiting->booking, nullptr);
 }
 
 TEST_F(ParseAdmissionTest, TxnsThatStayParsedWaitForMemoryUntilTheTimeout) {

@@ -52,8 +52,8 @@ absl::Status CheckNoHiddenFiles(base::FileSystem& fs, const DataDir& dir) {
         "the volume at ", path, " holds etcd's files from before the in-place migration. An ",
         "earlier release wrote this member's files into the directory beneath that mount point. ",
         "Nothing was changed. Unmount ", path, " and start the member again ",
-        "(docs/reference/early-releases.md). ", "Only if nothing is beneath it, delete ",
-        dir.EtcdLogEndFile()));
+        "(docs/reference/early-releases.md, \"A volume that an earlier release left behind\"). ",
+        "Only if nothing is beneath it, delete ", dir.EtcdLogEndFile()));
   }
   return absl::OkStatus();
 }

@@ -96,7 +96,7 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"quota_exceeded", kWarning, "A prefix has reached its quota.",
        "See the limits with `etcddutl quota list`, and set the quota again with higher ones. That "
        "also renews the reserve for deletions. Or delete keys there and compact "
-       "(docs/operations.md, \"Limit a prefix\")."},
+       "(docs/operations.md, \"Limit a prefix\" and \"A full database\")."},
       {"client_memory_full", kWarning,
        "The member refuses connections, streams or watches for lack of memory.",
        "Stop the client that holds most, or raise the memory limit (docs/memory.md)."},

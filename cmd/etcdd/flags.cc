@@ -395,6 +395,7 @@ void Conclude(const std::vector<std::string>& arguments,
   parsed->run = true;
   parsed->config = *std::move(config);
   parsed->config.client_tls.allowed_cns = std::move(client_allowed_cns);
+  parsed->config.is_service = !VariableIn(environment, "ETCDD_IS_SERVICE").empty();
   if (reads_secrets) {
     parsed->config.read_settings_files = SettingsFilesReader(path, values, parsed->config);
   }

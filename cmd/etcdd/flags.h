@@ -43,7 +43,7 @@ struct ParsedFlags {
 // values that do not fit together, are not supported yet, or come from a variable.
 //
 // With --config-file, or its variable, the file says everything: other flags are read only to find
-// mistakes, and other variables not at all.
+// mistakes, and other ETCD_* variables not at all.
 //
 // Without `reads_secrets`, the files of secrets need not exist, and the config lacks them.
 ParsedFlags ParseFlags(const std::vector<std::string>& arguments,

@@ -65,8 +65,8 @@ etcdd_library(NAME etcdd_utl_checked_overview SOURCES doctor/checked_overview.cc
 
 # cluster. The planner stands alone, for its model test.
 etcdd_library(NAME etcdd_utl_cluster_plan SOURCES cluster/last_seen.cc cluster/plan.cc
-  cluster/restore_plan.cc
-  HEADERS cluster/last_seen.h cluster/plan.h cluster/restore_plan.h
+  cluster/preconditions.cc cluster/restore_plan.cc
+  HEADERS cluster/last_seen.h cluster/plan.h cluster/preconditions.h cluster/restore_plan.h
   PRIVATE_DEPENDS etcdd_base)
 etcdd_library(
   NAME etcdd_utl_cluster

@@ -15,6 +15,7 @@
 #include "server/backup/check_dir.h"
 #include "server/backup/data_dir_draft.h"
 #include "server/backup/replay/next_revision.h"
+#include "server/base/check.h"
 #include "server/base/disk/directories.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
@@ -128,6 +129,7 @@ absl::StatusOr<std::string> RestoreInto(
   const auto make_in = [&](const server::DataDir& dir) { return make(*fs, dir); };
   absl::StatusOr<std::string> aside = std::string();
   if (replaces) {
+    ETCDD_CHECK(flags.set_aside_old_data);
     aside = server::ReplaceMember(*fs, target, make_in);
   } else if (const absl::Status made = make_in(target); !made.ok()) {
     aside = made;

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/check.h"
 #include "server/base/disk/directories.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -91,6 +92,7 @@ std::string DataDirDraft::BackendDir() const {
 }
 
 absl::Status DataDirDraft::Publish() {
+  ETCDD_CHECK(lock_ != nullptr);
   ETCDD_RETURN_IF_ERROR(fs_->SyncDir(base::ParentOf(BackendDir())));
   ETCDD_RETURN_IF_ERROR(base::WriteDurably(*fs_, server::RestoredMarkPath(dir_), ""));
   ETCDD_RETURN_IF_ERROR(fs_->SyncDir(dir_.MemberDir()));
@@ -102,6 +104,8 @@ absl::Status DataDirDraft::Publish() {
 }
 
 absl::Status DataDirDraft::Clear() {
+  // Only a directory of our own name, or one that this process has locked, may be emptied.
+  ETCDD_CHECK(in_place() ? lock_ != nullptr : dir_.root().ends_with(kDraftName));
   if (!in_place()) return fs_->RemoveTree(dir_.root());
   ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(*fs_, dir_.SnapDir()));
   ETCDD_RETURN_IF_ERROR(base::RemoveContents(*fs_, dir_.SnapDir()));

@@ -169,6 +169,7 @@ struct Config {
   bool join_etcd_cluster = false;
   BackupConfig backup;
   AuditLogConfig audit_log;
+  bool is_service = false;   // etcdd.service runs the member, so advice names systemctl
   bool memory_lock = false;  // --memory-mlock
   uint64_t bootstrap_defrag_threshold_megabytes = 0;  // above 0: the log says that none is needed
 

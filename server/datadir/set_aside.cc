@@ -155,6 +155,7 @@ absl::Status SetAsideUnusedCluster(base::FileSystem& fs, const DataDir& dir) {
 absl::StatusOr<std::string> SetAsideMember(base::FileSystem& fs, const DataDir& target) {
   ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, target.SnapDir()));
   ETCDD_ASSIGN_OR_RETURN(const auto lock, LockStopped(fs, target));
+  ETCDD_CHECK(lock != nullptr);
   ETCDD_ASSIGN_OR_RETURN(std::string aside, SetAside(fs, target));
   ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs, UnfinishedMarkPath(target)));
   return aside;
@@ -165,6 +166,8 @@ absl::StatusOr<std::string> ReplaceMember(base::FileSystem& fs, const DataDir& t
   ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, target.SnapDir()));
   ETCDD_ASSIGN_OR_RETURN(const auto lock, LockStopped(fs, target));
   const DataDir made(AsideDir(fs, target, kNewMemberName));
+  // What follows deletes `made` and moves the member's files.
+  ETCDD_CHECK(lock != nullptr && made.root().ends_with(kNewMemberName));
   ETCDD_RETURN_IF_ERROR(fs.RemoveTree(made.root()));
   const absl::Status status = make(made);
   absl::StatusOr<std::string> aside = status.ok() ? Exchange(fs, made, target) : status;

@@ -1,6 +1,5 @@
 #include "server/health/advice.h"
 
-#include <cstdlib>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -151,7 +150,7 @@ Setup SetupOf(const Config& config, std::optional<uint64_t> listed_id) {
           .backup_key_file = config.backup.key_file,
           .is_auto = config.IsAuto(),
           .lists_others = config.initial_cluster.size() > 1,
-          .is_service = std::getenv("ETCDD_IS_SERVICE") != nullptr,  // the unit sets it
+          .is_service = config.is_service,
           .listed_id = listed_id};
 }
 

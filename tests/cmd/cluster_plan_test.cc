@@ -17,6 +17,7 @@
 
 #include "cmd/etcddutl/cluster/last_seen.h"
 #include "cmd/etcddutl/cluster/plan.h"
+#include "cmd/etcddutl/cluster/preconditions.h"
 #include "server/base/random.h"
 #include "tests/cmd/cluster_model.h"
 
@@ -211,6 +212,7 @@ class Simulation {
     if (!step.IsChange()) CheckRevocations(run, facts);
     if (step.action == Action::kDone) Finish(run);
     if (!step.IsChange()) return step;
+    AssertPreconditions(facts, step, run.allows);
     ++(*counts_)[step.action];
     EXPECT_EQ(Plan(facts, run.allows).front().text, step.text);
     run.step = step;
@@ -508,6 +510,27 @@ TEST(ClusterPlanTest, OnlyAFlagStartsADisabledMemberWhileTheDataOfAnotherIsMissi
   facts.machines[0].is_disabled = true;
   EXPECT_TRUE(NextStep(facts, {}).text.ends_with("add --ignore-unreachable"));
   EXPECT_EQ(NextStep(facts, {.unreachable = true}).action, Action::kStart);
+}
+
+TEST(ClusterPlanTest, AStepThatWouldLoseTheQuorumAbortsTheCommand) {
+  Facts facts;
+  facts.has_quorum = true;
+  for (const char* name : {"m1", "m2", "m3"}) {
+    Machine& m = facts.machines.emplace_back();
+    m.name = m.peer_url = name;
+    m.role = Role::kVoter;
+    m.serves = true;
+  }
+  const Step restart = {Action::kRestart, "m1", ""};
+  const Step removal = {Action::kRemove, "m1", ""};
+  AssertPreconditions(facts, restart, {});
+  EXPECT_DEATH(AssertPreconditions(facts, removal, {}), "is_removed");
+  facts.machines[2].serves = false;
+  EXPECT_DEATH(AssertPreconditions(facts, restart, {}), "OthersHaveQuorum");
+  AssertPreconditions(facts, restart, {.downtime = true});
+  facts.machines[0].is_removed = true;
+  EXPECT_DEATH(AssertPreconditions(facts, removal, {.downtime = true}), "OthersHaveQuorum");
+  EXPECT_DEATH(AssertPreconditions(facts, {Action::kRetire, "m1", ""}, {}), "kNone");
 }
 
 TEST(ClusterPlanTest, AnObstacleAllowsOnlyRevocations) {

@@ -54,6 +54,8 @@ std::string Text(const std::vector<server::InitialMember>& members) {
 
 const std::vector<Meaning>& Meanings() {
   static const auto* const cases = new std::vector<Meaning>{
+      {{}, {}, FIELD(is_service), "false"},
+      {{}, {"ETCDD_IS_SERVICE=1"}, FIELD(is_service), "true"},
       // Forms of writing a flag.
       {{"--name=a"}, {}, FIELD(name), "a"},
       {{"-name=a"}, {}, FIELD(name), "a"},

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/cluster/preconditions.h"
 #include "tests/cmd/restore_model.h"
 
 namespace etcdd::utl::cluster {
@@ -115,6 +116,7 @@ class Operator {
       actions.insert(last.action);
       if (last.action == kDone) return Outcome::kSucceeded;
       if (last.action == kRefuse || last.action == kWait) return Outcome::kFailed;
+      AssertPreconditions(facts, last);
       run_.Note(last);
       if (!Take(facts, number == last_step)) return Outcome::kFailed;
       if (number == last_step) return Outcome::kVanished;
@@ -366,6 +368,26 @@ TEST(RestorePlanTest, ARevisionBelowTheChoiceIsNoSuccess) {
   EXPECT_EQ(NextRestoreStep(facts, run).action, kRefuse);
   run.taken.clear();  // the next run begins anew
   EXPECT_EQ(NextRestoreStep(facts, run).action, kForget);
+}
+
+TEST(RestorePlanTest, AStepOutOfOrderAbortsTheCommand) {
+  RestoreFacts facts;
+  facts.machines.resize(3);
+  for (RestoreMachine& m : facts.machines) {
+    m.phase = RestorePhase::kRecorded;
+    m.has_stage = true;
+  }
+  const auto take = [&facts](RestoreAction action) { AssertPreconditions(facts, {action, {0}}); };
+  take(kStop);
+  EXPECT_DEATH(take(kSwitch), "since_stop");
+  EXPECT_DEATH(take(kStart), "kSwitched");
+  facts.machines[2].phase = RestorePhase::kNone;
+  EXPECT_DEATH(take(kStop), "HasRecord");
+  facts.machines[0].phase = RestorePhase::kSwitched;
+  EXPECT_DEATH(take(kGiveUp), "HasOldDataInPlace");
+  take(kSwitchBack);
+  facts.machines[0].has_served = true;
+  EXPECT_DEATH(take(kSwitchBack), "has_served");
 }
 
 TEST(RestorePlanTest, ItStopsNoMemberThatWouldNotComeBack) {

@@ -19,6 +19,7 @@
 #include "cmd/etcddutl/cluster/fleet.h"
 #include "cmd/etcddutl/cluster/package.h"
 #include "cmd/etcddutl/cluster/plan.h"
+#include "cmd/etcddutl/cluster/preconditions.h"
 #include "cmd/etcddutl/init/directory.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/record.h"
@@ -126,6 +127,7 @@ class Applier {
   absl::Status Take(const Step& step, const Reading& reading) {
     SayOnce(step.text);
     if (step.action == Action::kWait) return Wait(step, reading, "it does not serve");
+    AssertPreconditions(reading.facts, step, allows_);
     const Host& host = reading.HostAt(step.peer_url);
     if (step.action == Action::kAdmit || step.action == Action::kRemove) {
       const absl::Status changed = step.action == Action::kAdmit

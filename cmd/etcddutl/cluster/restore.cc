@@ -18,6 +18,7 @@
 #include "cmd/etcddutl/cluster/fleet.h"
 #include "cmd/etcddutl/cluster/last_seen.h"
 #include "cmd/etcddutl/cluster/plan.h"
+#include "cmd/etcddutl/cluster/preconditions.h"
 #include "cmd/etcddutl/cluster/restore_plan.h"
 #include "cmd/etcddutl/cluster/restore_record.h"
 #include "cmd/etcddutl/init/certificates.h"
@@ -212,6 +213,7 @@ class Restorer {
       return fleet_.Failure(*hosts_[i], "this step has had no lasting effect: " + step.text);
     }
     ETCDD_RETURN_IF_ERROR(fleet_.CheckLocks(reading_));
+    AssertPreconditions(facts_, step);
     run_.Note(step);
     ETCDD_RETURN_IF_ERROR(Change(step));
     progress_at_ = clock_->Monotonic();

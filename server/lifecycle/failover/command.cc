@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/overview.pb.h"
+#include "server/base/check.h"
 #include "server/base/metrics.h"
 #include "server/base/status_macros.h"
 #include "server/datadir/reuse_note.h"
@@ -83,6 +84,9 @@ class FailoverCommand {
       WarnOfReuse(record);
       return absl::OkStatus();
     }
+    // The others cannot be brought back once they are removed.
+    ETCDD_CHECK(lock_ != nullptr && plan.refusal.ok() && !request.is_dry_run);
+    ETCDD_CHECK(state.log == DirectoryState::Log::kPresent && !state.yielded.has_value());
     ETCDD_RETURN_IF_ERROR(Write(&record));
     if (record.last_revision != 0) {
       Say(absl::StrCat("last revision: ", record.last_revision));

@@ -10,6 +10,7 @@
 namespace etcdd::server {
 namespace {
 
+// Keeps the newest raft entry of the former cluster that any source has shown.
 void NoteEntry(const membership::DataCopy& source, FailoverRecord* record) {
   const membership::DataCopy seen{
       .term = record->seen_term, .index = record->seen_index, .commit_index = record->seen_index};
@@ -29,6 +30,7 @@ OwnData FormerData(const FailoverRecord& record) {
 bool IsRelated(const FailoverRecord& own, const SurveyedPeer& peer) {
   if (peer.identity.cluster_id != own.cluster_id) return false;
   if (peer.kind == SurveyedPeer::Kind::kWithoutLog) return false;
+  // Without a bootstrap id of its own, this member knows its cluster only by the cluster id.
   return own.bootstrap_id == 0 || peer.kind == SurveyedPeer::Kind::kOwnCluster;
 }
 
@@ -40,7 +42,7 @@ bool HasBegunAnew(const FailoverRecord& own, const SurveyedPeer& peer) {
 }
 
 void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRecord* record) {
-  if (record->seen_index == 0) {
+  if (record->seen_index == 0) {  // the member itself is the first source
     record->seen_term = record->log_term;
     record->seen_index = record->log_index;
   }
@@ -58,6 +60,7 @@ void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRe
     record->archived_revision = own->revision;
     NoteEntry({.term = own->term, .index = own->index, .commit_index = own->index}, record);
   }
+  // The other timelines have no common index. Their sum grows whenever one of them takes a write.
   record->seen_other_entries = 0;
   for (const ArchivedTimeline& other : archive.others) {
     record->raft_term = std::max(record->raft_term, other.term);
@@ -79,7 +82,7 @@ membership::RevisionReuse ReuseAfter(const FailoverRecord& record) {
                          record.seen_index != record.log_index || record.seen_other_entries > 0;
   // The archive may lack the last writes, but each cluster that serves begins a timeline there.
   const bool has_archive = record.archived_revision != 0 || record.seen_other_entries > 0;
-  // The bump passes all sources by half a step.
+  // The new revision is at least half of --bump-revision above all sources.
   return membership::FindRevisionReuse({.headroom = static_cast<int64_t>(record.bump_step / 2),
                                         .may_lack_writes = is_behind || !record.has_heard_all,
                                         .may_miss_a_bump = !has_archive && !record.has_heard_all});
@@ -112,13 +115,14 @@ absl::Status CheckNothingNew(const FailoverRecord& record, const Survey& peers,
                              const ArchivedHistory& archive) {
   FailoverRecord now = record;
   NoteSources(peers, archive, &now);
-  // The plan has left half a step, and a source may use up half of that.
+  // Refuse if another cluster is within a quarter of a bump of the new revision: it could reach it.
   const uint64_t revision = static_cast<uint64_t>(record.last_revision) + record.bump_revisions;
   if (record.bump_step > 0 &&
       static_cast<uint64_t>(now.highest_revision) + record.bump_step / 4 >= revision) {
     return absl::FailedPreconditionError(
         absl::StrCat("another cluster has reached revision ", now.highest_revision));
   }
+  // Refuse if a source has writes that the plan has not seen, unless the operator gives them up.
   if (record.accepts_later_writes) return absl::OkStatus();
   if (now.seen_other_entries > record.seen_other_entries) {
     return absl::FailedPreconditionError("another cluster has written to the archive");

@@ -1,7 +1,15 @@
 #pragma once
 
-// Compares a failover with the other sources of the cluster's data: the peers and the archive. The
-// plan records what they show. The first start refuses to lose more than that.
+// Compares a failover with the other sources of the cluster's data: the peers and the archive.
+//
+// The rule: a failover gives up only the writes that its plan has seen, and its new revision stays
+// well above every revision that a source shows.
+//
+// 1. The plan asks the sources, and NoteSources writes their answers into the record. The operator
+//    accepts that loss by going on.
+// 2. The bump puts the new revision at least half of --bump-revision above those answers.
+// 3. The first start asks again, since the old cluster may have gone on meanwhile. CheckNothingNew
+//    refuses if a source has newer writes, or has come close to the new revision.
 //
 // Pure functions.
 
@@ -22,7 +30,9 @@ bool IsRelated(const FailoverRecord& own, const SurveyedPeer& peer);
 // those of this member's cluster.
 bool HasBegunAnew(const FailoverRecord& own, const SurveyedPeer& peer);
 
-// Raises the record's term, highest revision and seen entries to what the sources show.
+// Raises the record's term, highest revision and seen entries to what the sources show. Terms and
+// revisions count from every related cluster, since clients may have seen them. Raft indexes can
+// be compared only within the member's own history.
 void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRecord* record);
 
 // Whether each other member of the former cluster has told its revision. One without data cannot

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/host_port.h"
 
 namespace etcdd::server {
 namespace {
@@ -22,22 +23,6 @@ absl::Status Invalid(const char* what, std::string_view text) {
 // What Go's parser of URLs says, through which etcd's users know these mistakes.
 absl::Status Unparsable(std::string_view text, const std::string& why) {
   return absl::InvalidArgumentError(absl::StrCat("parse \"", std::string(text), "\": ", why));
-}
-
-// Splits "host:port" and "[v6]:port".
-bool SplitHostPort(std::string_view address, std::string* host, std::string_view* port) {
-  const size_t colon = address.rfind(':');
-  if (colon == std::string_view::npos) return false;
-  std::string_view name = address.substr(0, colon);
-  *port = address.substr(colon + 1);
-  if (!name.empty() && name.front() == '[') {
-    if (name.back() != ']') return false;
-    name = name.substr(1, name.size() - 2);
-  } else if (name.find(':') != std::string_view::npos) {
-    return false;
-  }
-  *host = std::string(name);
-  return true;
 }
 
 bool ParsePort(std::string_view text, uint16_t* port) {
@@ -83,9 +68,12 @@ absl::StatusOr<Url> ParseUrl(std::string_view text) {
   if (url.address.find('/') != std::string::npos) {
     return Invalid("URL must not contain a path", text);
   }
-  std::string_view port;
-  if (url.address.find_first_of("?#@ ") != std::string::npos ||
-      !SplitHostPort(url.address, &url.host, &port) || port.empty()) {
+  const base::HostPort parts = base::SplitHostPort(url.address, base::PortIs::kExpected);
+  const std::string_view port = parts.port.value_or("");
+  url.host = base::WithoutBrackets(parts.host);
+  const bool is_unclosed = parts.host.starts_with('[') && !base::IsBracketed(parts.host);
+  if (url.address.find_first_of("?#@ ") != std::string::npos || is_unclosed ||
+      parts.HasStrayColon() || port.empty()) {
     return Invalid(kNoAddress, text);
   }
   if (!ParsePort(port, &url.port)) {

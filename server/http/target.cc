@@ -5,6 +5,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
 #include "server/base/abseil.h"
+#include "server/base/text/host_port.h"
 #include "server/base/text/percent.h"
 
 namespace etcdd::http {
@@ -90,13 +91,8 @@ std::optional<std::string> CleanedTarget(std::string_view text) {
 }
 
 std::string_view HostOf(std::string_view field) {
-  const size_t colon = field.rfind(':');
-  if (colon == field.npos) return field;
-  const std::string_view host = field.substr(0, colon);
-  if (host.size() >= 2 && host.front() == '[' && host.back() == ']') {
-    return host.substr(1, host.size() - 2);
-  }
-  return host.find(':') == host.npos ? host : field;
+  const base::HostPort parts = base::SplitHostPort(field, base::PortIs::kExpected);
+  return !parts.port || parts.HasStrayColon() ? field : base::WithoutBrackets(parts.host);
 }
 
 }  // namespace etcdd::http

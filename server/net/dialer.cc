@@ -17,9 +17,11 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/abseil.h"
 #include "server/base/check.h"
 #include "server/base/disk/error_number.h"
 #include "server/base/lifetime.h"
+#include "server/base/text/host_port.h"
 #include "server/net/timer_queue.h"
 
 namespace etcdd::net {
@@ -95,23 +97,17 @@ absl::StatusOr<DialTarget> ParseDialUrl(std::string_view url) {
   std::string_view rest = url.substr(url.find("//") + 2);
   rest = rest.substr(0, rest.find('/'));
   target.authority = rest;
-  std::string_view port;
-  if (rest.starts_with('[')) {
-    const size_t close = rest.find(']');
-    if (close == std::string_view::npos) return bad();
-    target.host = UnescapeZone(rest.substr(1, close - 1));
-    port = rest.substr(close + 1);
+  const base::HostPort parts = base::SplitHostPort(rest, base::PortIs::kOptional);
+  if (parts.host.starts_with('[')) {
+    if (parts.host.find(']') != parts.host.size() - 1) return bad();
+    target.host = UnescapeZone(base::WithoutBrackets(parts.host));
   } else {
-    const size_t colon = rest.find(':');
-    target.host = rest.substr(0, colon);
-    port = colon == std::string_view::npos ? "" : rest.substr(colon);
+    target.host = parts.host;
   }
-  if (target.host.empty()) return bad();
-  if (port.empty()) return target;
+  if (target.host.empty() || parts.HasStrayColon()) return bad();
+  if (!parts.port) return target;
   uint32_t number = 0;
-  const absl::string_view digits(port.data() + 1, port.size() - 1);
-  if (port.front() != ':' || !absl::SimpleAtoi(digits, &number) || number == 0 ||
-      number > UINT16_MAX) {
+  if (!absl::SimpleAtoi(Abseil(*parts.port), &number) || number == 0 || number > UINT16_MAX) {
     return bad();
   }
   target.port = static_cast<uint16_t>(number);

@@ -4,6 +4,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "server/base/abseil.h"
+#include "server/base/text/host_port.h"
 #include "server/net/socket_address.h"
 
 namespace etcdd::net {
@@ -33,21 +35,15 @@ absl::StatusOr<ListenUrl> ParseListenUrl(std::string_view url) {
   if (scheme != "http" && scheme != "https") return Invalid(url, "unknown scheme");
   result.tls = scheme == "https";
   if (!rest.empty() && rest.back() == '/') rest.remove_suffix(1);
-  const size_t port_colon = rest.rfind(':');
-  if (port_colon == std::string_view::npos) return Invalid(url, "missing port");
-  const std::string_view port = rest.substr(port_colon + 1);
+  const base::HostPort parts = base::SplitHostPort(rest, base::PortIs::kExpected);
+  if (!parts.port) return Invalid(url, "missing port");
   uint32_t number = 0;
-  if (!absl::SimpleAtoi(absl::string_view(port.data(), port.size()), &number) || number > 65535) {
+  if (!absl::SimpleAtoi(Abseil(*parts.port), &number) || number > 65535) {
     return Invalid(url, "invalid port");
   }
   result.port = static_cast<uint16_t>(number);
-  std::string_view host = rest.substr(0, port_colon);
-  if (host.size() >= 2 && host.front() == '[' && host.back() == ']') {
-    host = host.substr(1, host.size() - 2);
-  } else if (host.find(':') != std::string_view::npos) {
-    return Invalid(url, "IPv6 addresses need brackets");
-  }
-  result.host = UnescapeZone(host);
+  if (parts.HasStrayColon()) return Invalid(url, "IPv6 addresses need brackets");
+  result.host = UnescapeZone(base::WithoutBrackets(parts.host));
   return result;
 }
 

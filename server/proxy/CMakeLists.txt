@@ -11,6 +11,7 @@ etcdd_library(
     relay.h
   DEPENDS
     absl::status
+    absl::statusor
     absl::strings
     absl::time
     etcdd_base

@@ -3,7 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/abseil.h"
+#include "server/base/text/host_port.h"
+#include "server/net/socket_address.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -16,6 +20,19 @@ constexpr uint64_t kChoicesPerWeightless = 100;
 std::string Endpoint::address() const {
   const bool v6 = host.find(':') != std::string::npos;
   return v6 ? absl::StrCat("[", host, "]:", port) : absl::StrCat(host, ":", port);
+}
+
+absl::StatusOr<Endpoint> ParseEndpoint(const std::string& text) {
+  const size_t scheme = text.find("://");
+  const std::string address = scheme == std::string::npos ? text : text.substr(scheme + 3);
+  const base::HostPort parts = base::SplitHostPort(address, base::PortIs::kExpected);
+  uint32_t port = 0;
+  if (!parts.port || !absl::SimpleAtoi(Abseil(*parts.port), &port) || port == 0 ||
+      port > UINT16_MAX) {
+    return absl::InvalidArgumentError(absl::StrCat("error parsing endpoint \"", text, "\""));
+  }
+  return Endpoint{net::UnescapeZone(base::WithoutBrackets(parts.host)), static_cast<uint16_t>(port),
+                  0, 0};
 }
 
 EndpointChoice::EndpointChoice(std::vector<Endpoint> endpoints, base::Random* random)

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "server/base/random.h"
 
 namespace etcdd::proxy {
@@ -24,6 +25,9 @@ struct Endpoint {
   // "host:port", an IPv6 address in brackets.
   std::string address() const;
 };
+
+// "host:port" with or without a scheme. InvalidArgument with the text in the message.
+absl::StatusOr<Endpoint> ParseEndpoint(const std::string& text);
 
 class EndpointChoice {
  public:

@@ -2,32 +2,16 @@
 
 #include <utility>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/status_macros.h"
 #include "server/discovery/dns_resolver.h"
 #include "server/net/listen_url.h"
-#include "server/net/socket_address.h"
+#include "server/proxy/endpoint_choice.h"
 #include "server/proxy/gateway.h"
 #include "server/proxy/process.h"
 
 namespace etcdd::proxy {
 namespace {
-
-// "host:port" with or without a scheme.
-absl::StatusOr<Endpoint> ParseEndpoint(const std::string& text) {
-  const size_t scheme = text.find("://");
-  const std::string address = scheme == std::string::npos ? text : text.substr(scheme + 3);
-  const size_t colon = address.rfind(':');
-  uint32_t port = 0;
-  if (colon == std::string::npos || !absl::SimpleAtoi(address.substr(colon + 1), &port) ||
-      port == 0 || port > UINT16_MAX) {
-    return absl::InvalidArgumentError(absl::StrCat("error parsing endpoint \"", text, "\""));
-  }
-  std::string host = address.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return Endpoint{net::UnescapeZone(host), static_cast<uint16_t>(port), 0, 0};
-}
 
 absl::StatusOr<std::vector<Endpoint>> FindEndpoints(discovery::SrvResolver& resolver,
                                                     const GatewayCommand& command,

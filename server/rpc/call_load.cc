@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/base/text/host_port.h"
 #include "server/concurrency/key_queue.h"
 #include "server/member/status/top.h"
 #include "server/metrics/top/names.h"
@@ -155,8 +156,8 @@ void CallLoad::Add(CallContext& call, const Sample& sample, double weight) {
   top::Summary& summary = authorizer_->server()->top().Present();
   for (size_t m = 0; m < top::kMeasures; ++m) summary.total[m] += weight * amount[m];
   const auto [user, address, agent] = FactsOf(call);
-  summary.tables[top::kCallers].Add(top::CallerName(user, top::WithoutPort(address), agent), amount,
-                                    weight);
+  const std::string_view host = base::SplitHostPort(address, base::PortIs::kExpected).host;
+  summary.tables[top::kCallers].Add(top::CallerName(user, host, agent), amount, weight);
   summary.tables[top::kConnections].Add(top::CallerName(user, address, agent), amount, weight);
   sampler_.Spend(AddKeys(call.admission(), sample, amount, weight, &summary) / kKeysPerSample);
   summary.is_sampled |= !sampler_.draws_all();

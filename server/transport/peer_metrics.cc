@@ -1,6 +1,7 @@
 #include "server/transport/peer_metrics.h"
 
 #include "server/base/log.h"
+#include "server/base/text/host_port.h"
 
 namespace etcdd::transport {
 
@@ -9,7 +10,7 @@ PeerMetrics::PeerMetrics(base::Metrics* metrics, raft::NodeId self)
 
 void PeerMetrics::CountUndecodable(const std::string& remote) {
   // Without the port, which differs for each connection and would make a new series for each.
-  const std::string host = remote.substr(0, remote.rfind(':'));
+  const std::string host(base::SplitHostPort(remote, base::PortIs::kExpected).host);
   metrics_->AddCounter(kReceiveFailures, kReceiveFailuresHelp, {{"From", host}}).Add();
 }
 

@@ -15,6 +15,7 @@
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/host_port.h"
 
 namespace etcdd::utl::init {
 namespace {
@@ -34,7 +35,7 @@ bool IsWord(const std::string& text, const char* marks) {
 }
 
 std::optional<std::string> CanonicalIp(std::string text) {
-  if (text.starts_with('[') && text.ends_with(']')) text = text.substr(1, text.size() - 2);
+  text = std::string(base::WithoutBrackets(text));
   in6_addr address{};
   if (inet_pton(AF_INET, text.c_str(), &address) == 1) return text;
   if (inet_pton(AF_INET6, text.c_str(), &address) != 1) return std::nullopt;

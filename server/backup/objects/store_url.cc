@@ -7,6 +7,7 @@
 #include "server/backup/objects/messages.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/host_port.h"
 
 namespace etcdd::objects {
 namespace {
@@ -121,16 +122,16 @@ absl::StatusOr<Endpoint> ParseEndpoint(std::string_view url) {
   endpoint.host = TakeUntil("/", &url);
   while (url.ends_with('/')) url.remove_suffix(1);
   if (!url.empty()) endpoint.path = "/" + std::string(url);
-  const std::string_view host = endpoint.host;
-  const size_t colon = host.find(':', host.starts_with('[') ? host.find(']') : 0);
-  const std::string_view port = colon == host.npos ? "0" : host.substr(colon + 1);
-  if ((endpoint.scheme != "http" && endpoint.scheme != "https") || host.empty() || colon == 0 ||
-      !IsMadeOf(host, ".-_:[]") || !IsMadeOf(endpoint.path, "/.-_~") || port.empty() ||
-      !std::all_of(port.begin(), port.end(), absl::ascii_isdigit)) {
+  const base::HostPort parts = base::SplitHostPort(endpoint.host, base::PortIs::kOptional);
+  const std::string_view host = parts.host;
+  const size_t brackets_end = host.starts_with('[') ? host.find(']') : 0;
+  if ((endpoint.scheme != "http" && endpoint.scheme != "https") || host.empty() ||
+      !IsMadeOf(host, ".-_:[]") || host.find(':', brackets_end) != host.npos ||
+      !IsMadeOf(endpoint.path, "/.-_~") || parts.port == "" || !parts.PortHasOnlyDigits()) {
     return absl::InvalidArgumentError(
         "an endpoint must be https://HOST[:PORT] or http://HOST[:PORT], without user or password");
   }
-  if (port == (endpoint.scheme == "http" ? "80" : "443")) endpoint.host.resize(colon);
+  if (parts.port == (endpoint.scheme == "http" ? "80" : "443")) endpoint.host.resize(host.size());
   return endpoint;
 }
 

@@ -25,10 +25,6 @@ std::string TakePart(std::string_view* name) {
 
 }  // namespace
 
-std::string_view WithoutPort(std::string_view address) {
-  return address.substr(0, address.rfind(':'));
-}
-
 std::string_view PrefixOf(std::string_view key, std::string_view range_end) {
   key = HeadOf(key);
   if (range_end > key) {

@@ -18,8 +18,6 @@ inline constexpr size_t kAddressBytesMax = 56;
 inline constexpr size_t kUserAgentBytesMax = 96;
 inline constexpr size_t kNameBytesMax = 3 + kUserBytesMax + kAddressBytesMax + kUserAgentBytesMax;
 
-// "10.0.0.1" of "10.0.0.1:4000", "[::1]" of "[::1]:4000".
-std::string_view WithoutPort(std::string_view address);
 // The part of a key that its names depend on. A slash after kKeyBytesMax makes a name that is cut.
 inline std::string_view HeadOf(std::string_view key) { return key.substr(0, 2 * kKeyBytesMax); }
 // "/a/b/c/" of "/a/b/c/d"; empty without a slash. Of a range: the longest that holds all of it.

@@ -7,6 +7,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "server/base/text/host_port.h"
 #include "server/base/text/percent.h"
 
 namespace etcdd::net {
@@ -23,12 +24,6 @@ bool BeginsWithScheme(std::string_view target) {
          base::IsMadeOf(scheme, "+-.");
 }
 
-// A colon and a number, which may be missing.
-bool IsPort(std::string_view text) {
-  return text.empty() ||
-         (text.front() == ':' && text.find_first_not_of("0123456789", 1) == text.npos);
-}
-
 // "user:password@host:1", as in a URL: in a host only bytes above ASCII are escaped, and '%'.
 bool IsAuthority(std::string_view text) {
   if (!base::HasWholeEscapes(text)) return false;
@@ -36,22 +31,22 @@ bool IsAuthority(std::string_view text) {
     if (!base::IsMadeOf(text.substr(0, at), "-._:~!$&'()*+,;=%@")) return false;
     text.remove_prefix(at + 1);
   }
-  if (text.find('[') != text.npos) {
-    const size_t end = text.rfind(']');
-    if (text.front() != '[' || end == text.npos || !IsPort(text.substr(end + 1))) return false;
-    const std::string address(text.substr(1, std::min(end, text.find("%25")) - 1));
+  const base::HostPort parts = base::SplitHostPort(text, base::PortIs::kOptional);
+  if (parts.HasStrayColon() || !parts.PortHasOnlyDigits()) return false;
+  const std::string_view host = base::WithoutBrackets(parts.host);
+  if (base::IsBracketed(parts.host)) {
+    const std::string address(host.substr(0, host.find("%25")));
     in6_addr unused;
     return inet_pton(AF_INET6, address.c_str(), &unused) == 1;
   }
-  const std::string_view host = text.substr(0, text.find(':'));
   for (size_t at = host.find('%'); at != host.npos; at = host.find('%', at + 1)) {
     if (host[at + 1] < '8' && host.substr(at, 3) != "%25") return false;
   }
-  return IsPort(text.substr(host.size())) && std::all_of(host.begin(), host.end(), [](char c) {
-           constexpr std::string_view kMarks = "-_.~!$&'()*+,;=]<>\"%";
-           return IsAlphanumeric(c) || kMarks.find(c) != kMarks.npos ||
-                  static_cast<unsigned char>(c) >= 0x80;
-         });
+  return std::all_of(host.begin(), host.end(), [](char c) {
+    constexpr std::string_view kMarks = "-_.~!$&'()*+,;=]<>\"%";
+    return IsAlphanumeric(c) || kMarks.find(c) != kMarks.npos ||
+           static_cast<unsigned char>(c) >= 0x80;
+  });
 }
 
 }  // namespace

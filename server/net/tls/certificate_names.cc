@@ -11,6 +11,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "server/base/text/host_port.h"
 #include "server/base/text/percent.h"
 #include "server/net/tls/name_syntax.h"
 
@@ -62,7 +63,7 @@ std::vector<std::string> IpAddresses(const Certificate& certificate) {
 }
 
 std::string HostFault(const Certificate& certificate, const std::string& host) {
-  const std::string plain = WithoutBrackets(host);
+  const std::string plain(base::WithoutBrackets(host));
   const std::optional<std::string> address = ParseIpAddress(plain);
   const std::vector<std::string> names =
       address.has_value() ? IpAddresses(certificate) : certificate.extensions.alt_names.dns;
@@ -82,11 +83,6 @@ std::string HostFault(const Certificate& certificate, const std::string& host) {
     return "x509: certificate relies on legacy Common Name field, use SANs instead";
   }
   return absl::StrCat("x509: certificate is not valid for any names, but wanted to match ", host);
-}
-
-std::string WithoutBrackets(const std::string& host) {
-  const bool bracketed = host.size() >= 2 && host.front() == '[' && host.back() == ']';
-  return bracketed ? host.substr(1, host.size() - 2) : host;
 }
 
 bool IsIpAddress(const std::string& host) { return ParseIpAddress(host).has_value(); }

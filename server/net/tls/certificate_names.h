@@ -29,8 +29,6 @@ std::vector<std::string> IpAddresses(const Certificate& certificate);
 // Why the certificate is not one for `host`, in Go's words; empty: it is.
 std::string HostFault(const Certificate& certificate, const std::string& host);
 
-// "[::1]" without brackets when it is an IP address; else as it is.
-std::string WithoutBrackets(const std::string& host);
 bool IsIpAddress(const std::string& host);
 
 }  // namespace etcdd::net

@@ -10,6 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "server/base/text/host_port.h"
 #include "server/net/tls/name_syntax.h"
 
 namespace etcdd::net {
@@ -135,12 +136,11 @@ struct Subtrees {
 
 // The host of `uri` without its port. Nothing: it has none, or an address, or several.
 std::optional<std::string> DomainOfUri(const std::string& uri) {
-  std::string host = HostOfUri(uri).value_or("");
-  if (host.empty() || host.front() == '[') return std::nullopt;
-  if (const size_t colon = host.rfind(':'); colon != std::string::npos) {
-    host.resize(colon);
-    if (host.find_first_of(":]") != std::string::npos) return std::nullopt;
-  }
+  const std::string authority = HostOfUri(uri).value_or("");
+  if (authority.empty() || authority.front() == '[') return std::nullopt;
+  const base::HostPort parts = base::SplitHostPort(authority, base::PortIs::kOptional);
+  std::string host(parts.host);
+  if (parts.port && host.find_first_of(":]") != std::string::npos) return std::nullopt;
   if (ParseIpAddress(host).has_value() || !IsDomain(host)) return std::nullopt;
   return host;
 }

@@ -8,6 +8,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "server/base/abseil.h"
+#include "server/base/text/host_port.h"
 #include "server/base/text/percent.h"
 
 namespace etcdd::net {
@@ -45,11 +47,6 @@ bool TakePlainPart(absl::string_view* text, std::string* local) {
          !absl::StrContains(*local, "..");
 }
 
-bool IsOptionalPort(absl::string_view text) {
-  return text.empty() ||
-         (text[0] == ':' && std::all_of(text.begin() + 1, text.end(), absl::ascii_isdigit));
-}
-
 // The zone of an IPv6 address may escape any character that a host may hold.
 bool IsZone(absl::string_view text) {
   if (text.empty() || !base::HasWholeEscapes(text)) return false;
@@ -64,9 +61,10 @@ bool IsZone(absl::string_view text) {
 
 // "[::1%25zone]:80"
 std::optional<std::string> BracketedHost(absl::string_view host) {
-  const size_t end = host.rfind(']');
-  if (end == kNowhere || !IsOptionalPort(host.substr(end + 1))) return std::nullopt;
-  const absl::string_view inside = host.substr(1, end - 1);
+  const base::HostPort parts =
+      base::SplitHostPort({host.data(), host.size()}, base::PortIs::kOptional);
+  if (!base::IsBracketed(parts.host) || !parts.PortHasOnlyDigits()) return std::nullopt;
+  const absl::string_view inside = Abseil(base::WithoutBrackets(parts.host));
   const size_t zone = inside.find("%25");
   const std::optional<std::string> address = ParseIpAddress(inside.substr(0, zone));
   if (!address.has_value() || address->size() != sizeof(in6_addr) ||
@@ -89,8 +87,9 @@ std::optional<std::string> HostOfAuthority(absl::string_view scheme, absl::strin
   // Other schemes may list several hosts, each with a port.
   const bool web =
       absl::EqualsIgnoreCase(scheme, "http") || absl::EqualsIgnoreCase(scheme, "https");
-  const size_t colon = web ? host.find(':') : host.rfind(':');
-  if (colon != kNowhere && !IsOptionalPort(host.substr(colon))) return std::nullopt;
+  const base::HostPort parts =
+      base::SplitHostPort({host.data(), host.size()}, base::PortIs::kOptional);
+  if (!parts.PortHasOnlyDigits() || (web && parts.HasStrayColon())) return std::nullopt;
   // Of ASCII, a host may escape the percent sign alone.
   if (!base::IsMadeOf(absl::StrReplaceAll(host, {{"%25", ""}}), kHostMarks)) return std::nullopt;
   return absl::StrReplaceAll(host, {{"%25", "%"}});

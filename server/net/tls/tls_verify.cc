@@ -15,6 +15,7 @@
 #include "server/base/check.h"
 #include "server/base/clock.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/host_port.h"
 #include "server/net/tls/certificate_chain.h"
 #include "server/net/tls/certificate_names.h"
 #include "server/net/tls/revocable_connections.h"
@@ -179,7 +180,7 @@ void ConnectTo(const std::string& hostname, SSL* ssl, TlsHandshakeFacts* facts) 
   facts->hostname = hostname;
   // An address is not sent, nor the dot behind a name (RFC 6066).
   const std::string name(absl::StripSuffix(hostname, "."));
-  if (!name.empty() && !IsIpAddress(WithoutBrackets(name))) {
+  if (!name.empty() && !IsIpAddress(std::string(base::WithoutBrackets(name)))) {
     SSL_set_tlsext_host_name(ssl, name.c_str());
   }
 }
@@ -214,7 +215,8 @@ int VerifyCertificate(X509_STORE_CTX* store, void*) {
 }
 
 std::string AddressOf(const std::string& remote) {
-  return WithoutBrackets(remote.substr(0, remote.rfind(':')));
+  const base::HostPort parts = base::SplitHostPort(remote, base::PortIs::kExpected);
+  return std::string(base::WithoutBrackets(parts.host));
 }
 
 std::string AddressRefusal(const Certificate& certificate, const std::string& address) {

@@ -51,6 +51,10 @@ etcdd_test(
   DEPENDS net_test_support)
 etcdd_test(NAME threaded_stream_test SOURCES threaded_stream_test.cc DEPENDS net_test_support)
 etcdd_test(NAME dialer_test SOURCES dialer_test.cc DEPENDS etcdd_event_loop etcdd_test_support)
+etcdd_test(
+  NAME host_port_test
+  SOURCES host_port_test.cc
+  DEPENDS etcdd_config etcdd_gateway etcdd_http etcdd_net etcdd_objects)
 etcdd_test(NAME grpc_link_test SOURCES grpc_link_test.cc DEPENDS etcdd_grpc_link)
 etcdd_test(NAME tls_records_test SOURCES tls_records_test.cc DEPENDS net_test_support)
 etcdd_test(NAME tls_key_exchange_test SOURCES key_exchange_test.cc DEPENDS net_test_support)

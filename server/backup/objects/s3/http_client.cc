@@ -12,6 +12,7 @@
 #include "server/backup/objects/messages.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/host_port.h"
 
 namespace etcdd::objects {
 
@@ -69,8 +70,9 @@ const absl::StatusOr<Curl>& TheCurl() {
 }
 
 bool IsLoopback(std::string_view host) {
+  const std::string name(base::SplitHostPort(host, base::PortIs::kOptional).host);
   return host.starts_with("127.") || host.starts_with("[::1]") ||
-         ("." + std::string(host.substr(0, host.find(':')))).ends_with(".localhost");
+         ("." + name).ends_with(".localhost");
 }
 
 size_t TakeBody(char* bytes, size_t, size_t size, void* to) {

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/backup/objects/messages.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/host_port.h"
 
 namespace etcdd::objects {
 namespace {
@@ -38,8 +39,7 @@ absl::StatusOr<Endpoint> EndpointOf(const Setting& given, const char* service,
 
 // As in AWS's libraries, a token travels without TLS only to this machine or to AWS's agents.
 bool MayGetToken(const Endpoint& endpoint) {
-  const std::string& host = endpoint.host;
-  const std::string name = host.substr(0, host.ends_with(']') ? host.npos : host.rfind(':'));
+  const std::string_view name = base::SplitHostPort(endpoint.host, base::PortIs::kOptional).host;
   return endpoint.scheme == "https" || name == "localhost" || name == "[::1]" ||
          (name.starts_with("127.") && name.find_first_not_of("0123456789.") == name.npos) ||
          name == "169.254.170.2" || name == "169.254.170.23" || name == "[fd00:ec2::23]";

@@ -33,12 +33,6 @@ const absl::Status& EntriesPendingError() {
   return *status;
 }
 
-const absl::Status& SnapshotTemporarilyUnavailableError() {
-  static const auto* const status =
-      new absl::Status(absl::StatusCode::kUnavailable, "snapshot is temporarily unavailable");
-  return *status;
-}
-
 const absl::Status& SnapshotOutOfDateError() {
   static const auto* const status =
       new absl::Status(absl::StatusCode::kFailedPrecondition,
@@ -76,13 +70,6 @@ bool AreEntriesPending(const absl::Status& status) {
 
 bool IsSnapshotTemporarilyUnavailable(const absl::Status& status) {
   return status.code() == absl::StatusCode::kUnavailable;
-}
-
-bool IsDropped(const absl::Status& status) { return status.code() == absl::StatusCode::kAborted; }
-
-std::string DropReason(const absl::Status& status) {
-  const auto payload = status.GetPayload(kReasonUrl);
-  return payload.has_value() ? std::string(*payload) : std::string();
 }
 
 }  // namespace etcdd::raft

@@ -1,9 +1,8 @@
 #pragma once
 
 // The library's errors. Each is one shared absl::Status (copying allocates nothing), told apart by
-// the Is... functions below, never by comparing texts. The texts are etcd's.
+// their codes, never by comparing texts. The texts are etcd's.
 
-#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -16,18 +15,14 @@ const absl::Status& CompactedError();
 const absl::Status& UnavailableError();
 // Storage: the entries are being read; it calls RawNode::OnEntriesRead.        kDeadlineExceeded
 const absl::Status& EntriesPendingError();
-// Storage: no snapshot just now; the library asks again later, not fatal.      kUnavailable
-const absl::Status& SnapshotTemporarilyUnavailableError();
 // Storage: a snapshot older than the stored one was offered.                   kFailedPrecondition
 const absl::Status& SnapshotOutOfDateError();
 
-// The proposal was not accepted and will not be committed (see DropReason).    kAborted
-// "raft proposal dropped".
+// The proposal was not accepted and will not be committed.                     kAborted
+// "raft proposal dropped". Here and below, `reason` is the payload "etcdd.raft/drop-reason".
 absl::Status ProposalDroppedError(std::string_view reason);
 // The read request was not accepted; retry when there is a leader.             kAborted
 absl::Status ReadDroppedError(std::string_view reason);
-// Why a proposal or read was dropped ("no leader", ...); empty for other errors. For logs.
-std::string DropReason(const absl::Status& status);
 
 // Step: a local message type that no storage thread sent.                      kInvalidArgument
 const absl::Status& StepLocalMessageError();
@@ -36,7 +31,7 @@ const absl::Status& StepPeerNotFoundError();
 
 bool IsCompacted(const absl::Status& status);
 bool AreEntriesPending(const absl::Status& status);
+// Storage: no snapshot just now; the library asks again later, not fatal.      kUnavailable
 bool IsSnapshotTemporarilyUnavailable(const absl::Status& status);
-bool IsDropped(const absl::Status& status);
 
 }  // namespace etcdd::raft

@@ -82,7 +82,7 @@ class RawNode {
   // Proposes normal entries: appended if leader, forwarded if follower. All of a vector become
   // neighbours in the log, travel in one message and are accepted or refused together.
   // OK does not mean committed: an accepted proposal may still be lost with its leader.
-  // Errors: IsDropped (no leader, transfer pending, not a member, forwarding off, over
+  // Errors: Aborted (no leader, transfer pending, not a member, forwarding off, over
   // uncommitted_bytes_max). Requires: the vector is not empty.
   absl::Status Propose(base::Bytes data);
   absl::Status Propose(std::vector<base::Bytes> data);
@@ -104,7 +104,7 @@ class RawNode {
   absl::StatusOr<ConfState> ApplyConfChange(const Entry& entry);
 
   // A message from a peer, or a response of a storage thread.
-  // Errors: StepLocalMessageError, StepPeerNotFoundError; IsDropped for a forwarded proposal;
+  // Errors: StepLocalMessageError, StepPeerNotFoundError; Aborted for a forwarded proposal;
   // InvalidArgument for a malformed message (it had no effect); DataLoss if a leader proves that
   // this node's log lost entries it had acknowledged: the application must stop the member.
   absl::Status Step(Message message);
@@ -112,7 +112,7 @@ class RawNode {
   // Asks for a read index. The answer is a ReadState with this context in a later Ready; when
   // leadership changes meanwhile there is none, so the caller retries with a new context.
   // Many reads that wait together should share one call.
-  // Errors: IsDropped (no leader, candidate, pending_reads_max).
+  // Errors: Aborted (no leader, candidate, pending_reads_max).
   absl::Status ReadIndex(base::Bytes context);
 
   // Asks the leader to hand over to `target`. Only logs when it cannot.

@@ -55,7 +55,7 @@ class Storage {
   // returned last at or before its index. It should be recent: a peer its conf_state does not name
   // refuses it and is then sent it again; so either answer with one made of what is applied now, or
   // replace it while sending, as etcd does.
-  // Errors: SnapshotTemporarilyUnavailableError() (asked again later).
+  // Errors: Unavailable (no snapshot just now; the library asks again later).
   virtual absl::StatusOr<std::shared_ptr<const Snapshot>> GetSnapshot() const = 0;
 };
 

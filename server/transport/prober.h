@@ -32,10 +32,6 @@ class Prober final : private PeerCaller {
   void Start();
   void Stop();
 
-  // Of the last answer; zero before one.
-  absl::Duration round_trip() const { return round_trip_; }
-  absl::Duration clock_drift() const { return clock_drift_; }
-
  private:
   void Probe();
   void Report();

@@ -190,7 +190,7 @@ TEST(Election, CandidatesRefuseProposals) {
     TestNode node(With(configure));
     node.raft().Campaign();
     const absl::Status refused = node.Propose("x");
-    EXPECT_TRUE(IsDropped(refused));
+    EXPECT_TRUE(absl::IsAborted(refused));
     EXPECT_EQ(DropReason(refused), "no leader");
   }
 }

@@ -287,7 +287,7 @@ TEST(MembershipScenario, ADroppedChangeLeavesNoTrace) {
   node.BecomeCommittedLeader();
   ASSERT_TRUE(node.Propose(std::string(30, 'x')).ok());
   ConfChange change{0, ConfChangeType::kAddLearnerNode, 7, base::Bytes::Copy("long enough")};
-  ASSERT_TRUE(IsDropped(node.raft().ProposeConfChange(change)));
+  ASSERT_TRUE(absl::IsAborted(node.raft().ProposeConfChange(change)));
   change.context = base::Bytes();
   ASSERT_TRUE(node.raft().ProposeConfChange(change).ok());
   node.Drain();
@@ -454,7 +454,7 @@ TEST(ReadScenario, ALeaseEndsWhenTheQuorumIsSilent) {
   node.BecomeCommittedLeader();
   node.Tick(20);
   node.Drain();
-  EXPECT_TRUE(IsDropped(node.raft().ReadIndex(Context("stale"))));
+  EXPECT_TRUE(absl::IsAborted(node.raft().ReadIndex(Context("stale"))));
   EXPECT_THAT(node.read_states(), IsEmpty());
 }
 

@@ -422,7 +422,7 @@ TEST(Membership, ARemovedLeaderStepsDownIfToldTo) {
     ASSERT_TRUE(cluster[1].raft().ProposeConfChange(Change(ConfChangeType::kRemoveNode, 1)).ok());
     cluster.Settle();
     EXPECT_EQ(cluster[1].raft().state() == StateType::kFollower, step_down);
-    EXPECT_TRUE(IsDropped(cluster[1].Propose("x")));
+    EXPECT_TRUE(absl::IsAborted(cluster[1].Propose("x")));
     cluster.Isolate(1);
     cluster.Elect(2);
     EXPECT_EQ(cluster.Leader(), 2u);

@@ -10,10 +10,16 @@
 #include <memory>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/types/span.h"
 #include "raft/storage.h"
 
 namespace etcdd::raft {
+
+// What GetSnapshot returns while a storage has no snapshot ready.
+inline absl::Status SnapshotTemporarilyUnavailableError() {
+  return absl::UnavailableError("snapshot is temporarily unavailable");
+}
 
 class MemoryStorage : public Storage {
  public:
@@ -44,8 +50,8 @@ class MemoryStorage : public Storage {
   // Makes a snapshot at `index` the newest one. Returns it.
   // Errors: SnapshotOutOfDateError() if not newer; UnavailableError() beyond the last index.
   absl::StatusOr<std::shared_ptr<const Snapshot>> CreateSnapshot(uint64_t index,
-                                                                const ConfState& conf_state,
-                                                                base::Bytes data);
+                                                                 const ConfState& conf_state,
+                                                                 base::Bytes data);
 
   // Drops all entries up to and including `index`. The caller must not drop entries not applied.
   // Errors: CompactedError() if already dropped; UnavailableError() beyond the last index.

@@ -245,7 +245,7 @@ TEST(ReadSafe, WaitingReadsAreBounded) {
     ASSERT_TRUE(node.raft().ReadIndex(Context("a")).ok());
     ASSERT_TRUE(node.raft().ReadIndex(Context("b")).ok());
     const absl::Status refused = node.raft().ReadIndex(Context("c"));
-    EXPECT_TRUE(IsDropped(refused));
+    EXPECT_TRUE(absl::IsAborted(refused));
     EXPECT_EQ(DropReason(refused), "too many reads waiting");
   }
 }
@@ -267,9 +267,9 @@ TEST(ReadSafe, AShrinkingQuorumReleasesWhatItConfirmed) {
 
 TEST(ReadSafe, CandidatesAndFollowersWithoutALeaderRefuse) {
   TestNode node({});
-  EXPECT_TRUE(IsDropped(node.raft().ReadIndex(Context("a"))));
+  EXPECT_TRUE(absl::IsAborted(node.raft().ReadIndex(Context("a"))));
   node.raft().Campaign();
-  EXPECT_TRUE(IsDropped(node.raft().ReadIndex(Context("a"))));
+  EXPECT_TRUE(absl::IsAborted(node.raft().ReadIndex(Context("a"))));
 }
 
 TEST(ReadLease, AnswersAtOnceAfterTheFirstCommit) {

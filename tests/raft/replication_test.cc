@@ -176,7 +176,7 @@ TEST(Forwarding, CanBeSwitchedOff) {
   TestNode node(options);
   ASSERT_TRUE(node.Step(MakeHeartbeat(2, 1, 1, 10)).ok());
   const absl::Status status = node.Propose("p");
-  EXPECT_TRUE(IsDropped(status));
+  EXPECT_TRUE(absl::IsAborted(status));
   EXPECT_EQ(status.message(), "raft proposal dropped");
 }
 
@@ -432,7 +432,7 @@ TEST(UncommittedLimit, ExactAccounting) {
   ASSERT_TRUE(node.Propose("1234567890").ok());
   ASSERT_TRUE(node.Propose("1234567890").ok());
   const absl::Status refused = node.Propose("1");
-  EXPECT_TRUE(IsDropped(refused));
+  EXPECT_TRUE(absl::IsAborted(refused));
   EXPECT_EQ(DropReason(refused), "uncommitted entries exceed their limit");
   EXPECT_TRUE(node.Propose("").ok()) << "empty payloads are never refused";
   // Replaced by an empty entry before it is measured.
@@ -440,13 +440,13 @@ TEST(UncommittedLimit, ExactAccounting) {
   change.type = ConfChangeType::kAddLearnerNode;
   change.node_id = 7;
   change.context = base::Bytes::Copy(std::string(100, 'c'));
-  ASSERT_TRUE(IsDropped(node.raft().ProposeConfChange(change)));
+  ASSERT_TRUE(absl::IsAborted(node.raft().ProposeConfChange(change)));
   node.Drain();
   node.AckAll();
   node.Drain();
   // Everything applied: room again; and a single one of any size when nothing is under way.
   EXPECT_TRUE(node.Propose(std::string(50, 'x')).ok());
-  EXPECT_TRUE(IsDropped(node.Propose("1")));
+  EXPECT_TRUE(absl::IsAborted(node.Propose("1")));
 }
 
 TEST(UncommittedLimit, StartsAnewWithALeadership) {
@@ -455,7 +455,7 @@ TEST(UncommittedLimit, StartsAnewWithALeadership) {
   TestNode node(options);
   node.BecomeCommittedLeader();
   ASSERT_TRUE(node.Propose(std::string(20, 'x')).ok());
-  ASSERT_TRUE(IsDropped(node.Propose("y")));
+  ASSERT_TRUE(absl::IsAborted(node.Propose("y")));
   ASSERT_TRUE(node.Step(MakeHeartbeat(2, 1, 2, 0)).ok());
   node.BecomeLeader();
   EXPECT_TRUE(node.Propose(std::string(20, 'x')).ok());

@@ -113,9 +113,9 @@ TEST_P(SingleVoter, ElectsItselfByTicks) {
 TEST_P(SingleVoter, ReadBeforeAnyLeaderIsRefused) {
   TestNode node(Options());
   const absl::Status status = node.raft().ReadIndex(base::Bytes::Copy("ctx"));
-  EXPECT_TRUE(IsDropped(status));
+  EXPECT_TRUE(absl::IsAborted(status));
   EXPECT_EQ(DropReason(status), "no leader");
-  EXPECT_TRUE(IsDropped(node.Propose("x")));
+  EXPECT_TRUE(absl::IsAborted(node.Propose("x")));
 }
 
 INSTANTIATE_TEST_SUITE_P(StorageModes, SingleVoter, testing::Bool(),

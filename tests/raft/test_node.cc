@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
 #include "tests/raft/script_text.h"
@@ -243,6 +244,11 @@ Message MakeHeartbeat(NodeId from, NodeId to, uint64_t term, uint64_t commit) {
   Message m = MakeMessage(MessageType::kHeartbeat, from, to, term);
   m.commit = commit;
   return m;
+}
+
+std::string DropReason(const absl::Status& status) {
+  const auto payload = status.GetPayload("etcdd.raft/drop-reason");
+  return payload.has_value() ? std::string(*payload) : std::string();
 }
 
 void PrintTo(const Message& message, std::ostream* out) { *out << Describe(message); }

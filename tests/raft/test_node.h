@@ -135,6 +135,9 @@ Message MakeVote(MessageType type, NodeId from, NodeId to, uint64_t term, uint64
 Message MakeVoteResp(MessageType type, NodeId from, NodeId to, uint64_t term, bool reject);
 Message MakeHeartbeat(NodeId from, NodeId to, uint64_t term, uint64_t commit);
 
+// Why a proposal or read was dropped ("no leader", ...); empty for other errors.
+std::string DropReason(const absl::Status& status);
+
 // For GoogleTest's failure texts.
 void PrintTo(const Message& message, std::ostream* out);
 void PrintTo(const Entry& entry, std::ostream* out);

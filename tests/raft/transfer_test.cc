@@ -103,7 +103,7 @@ TEST(Transfer, RefusesProposalsMeanwhile) {
   ASSERT_TRUE(node.Propose("a").ok());
   node.raft().TransferLeader(2);
   const absl::Status status = node.Propose("b");
-  EXPECT_TRUE(IsDropped(status));
+  EXPECT_TRUE(absl::IsAborted(status));
   EXPECT_EQ(DropReason(status), "leadership transfer in progress");
 }
 
@@ -216,7 +216,7 @@ TEST(Forget, OnlyAFollowerForgetsAndAHeartbeatReminds) {
   node.raft().ForgetLeader();
   EXPECT_EQ(node.raft().leader(), kNoNode);
   EXPECT_EQ(node.raft().term(), 1u);
-  EXPECT_TRUE(IsDropped(node.Propose("x")));
+  EXPECT_TRUE(absl::IsAborted(node.Propose("x")));
   ASSERT_TRUE(node.Step(MakeHeartbeat(2, 1, 1, 10)).ok());
   EXPECT_EQ(node.raft().leader(), 2u);
 

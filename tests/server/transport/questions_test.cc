@@ -29,8 +29,7 @@ class QuestionsTest : public ::testing::Test {
   std::string url() const { return "http://" + door_->addresses().at(0); }
 
   // Asks and waits for the end.
-  absl::StatusOr<server::PeerReply> Ask(std::vector<std::string> urls,
-                                        server::PeerRequest request,
+  absl::StatusOr<server::PeerReply> Ask(std::vector<std::string> urls, server::PeerRequest request,
                                         absl::Duration timeout = absl::Seconds(10)) {
     bool told = false;
     absl::StatusOr<server::PeerReply> result = absl::UnknownError("not told");
@@ -60,11 +59,12 @@ class QuestionsTest : public ::testing::Test {
     } else if (request.target == "/raft/probing") {
       exchange->Respond({200, "", {}, ProbeBody(net_.clock->Wall() - absl::Seconds(100))});
     } else {
-      exchange->Respond({request.target == "/404" ? 404 : 200, "text/plain",
-                         {{"X-Etcd-Cluster-ID", "c1"}},
-                         absl::StrCat(request.method, " ", std::string(request.header("x-a")), " ",
-                                      std::string(request.header("content-type")), " ",
-                                      request.body)});
+      exchange->Respond(
+          {request.target == "/404" ? 404 : 200,
+           "text/plain",
+           {{"X-Etcd-Cluster-ID", "c1"}},
+           absl::StrCat(request.method, " ", std::string(request.header("x-a")), " ",
+                        std::string(request.header("content-type")), " ", request.body)});
     }
   };
   std::unique_ptr<net::FrontDoor> door_;
@@ -112,9 +112,9 @@ TEST_F(QuestionsTest, ProbeBodies) {
   EXPECT_EQ(ParseProbeBody(ProbeBody(now)), now);
   // As etcd writes it, in some time zone.
   EXPECT_EQ(ParseProbeBody("{\"OK\":true,\"Now\":\"2023-11-14T23:13:20.123+01:00\"}\n"), now);
-  for (const char* bad : {"", "{}", "{\"OK\":false,\"Now\":\"2023-11-14T22:13:20Z\"}",
-                          "{\"OK\":true,\"Now\":\"yesterday\"}", "{\"OK\":true,\"Now\":",
-                          "{\"OK\":true}"}) {
+  for (const char* bad :
+       {"", "{}", "{\"OK\":false,\"Now\":\"2023-11-14T22:13:20Z\"}",
+        "{\"OK\":true,\"Now\":\"yesterday\"}", "{\"OK\":true,\"Now\":", "{\"OK\":true}"}) {
     EXPECT_FALSE(ParseProbeBody(bad).has_value()) << bad;
   }
 }
@@ -159,6 +159,9 @@ class PartsTest : public QuestionsTest {
     context_.dialer = &net_.dialer;
     context_.metrics = &peer_metrics_;
   }
+  // The prober reports its first answer at once, so the sum is that one round trip.
+  absl::Duration RoundTrip() { return absl::Seconds(host_.metrics().round_trip_seconds->sum()); }
+
   PeerMetrics peer_metrics_{&net_.metrics, 1};
   Context context_;
   PlainHost host_{url(), *peer_metrics_.of(2)};
@@ -166,10 +169,13 @@ class PartsTest : public QuestionsTest {
 
 TEST_F(PartsTest, TheProberMeasuresClockAndRoundTrip) {
   Prober prober(&context_, &host_);
+  ::testing::internal::CaptureStderr();
   prober.Start();
-  ASSERT_TRUE(net_.Await([&] { return prober.round_trip() > absl::ZeroDuration(); }));
-  EXPECT_GT(prober.clock_drift(), absl::Seconds(90)) << "theirs is 100 s behind";
-  EXPECT_LT(prober.clock_drift(), absl::Seconds(110));
+  const bool answered = net_.Await([&] { return RoundTrip() > absl::ZeroDuration(); });
+  const std::string log = ::testing::internal::GetCapturedStderr();
+  ASSERT_TRUE(answered) << log;
+  EXPECT_THAT(log, ::testing::ContainsRegex(R"("clock-drift":"1m[34][0-9][.s])"))
+      << "theirs is 100 s behind";
   EXPECT_THAT(net_.metrics.TextPage(),
               HasSubstr("etcd_network_peer_round_trip_time_seconds_count{To=\"2\"} 1"));
 }
@@ -182,7 +188,7 @@ TEST_F(PartsTest, TheProberWaitsForAnAnswerThatTakesLongerThanItsInterval) {
   ASSERT_TRUE(net_.Await([&] { return held_.size() == 1; }));
   net_.RunFor(kProbeInterval + absl::Milliseconds(100));
   held_[0]->Respond({200, "", {}, ProbeBody(net_.clock->Wall())});
-  EXPECT_TRUE(net_.Await([&] { return prober.round_trip() > kProbeInterval; }));
+  EXPECT_TRUE(net_.Await([&] { return RoundTrip() > kProbeInterval; }));
 }
 
 TEST_F(PartsTest, AReaderDropsABrokenStreamAndDialsAgain) {

@@ -1,24 +1,19 @@
 #include "server/apply/wide_txn.h"
 
 #include <cstdint>
-#include <optional>
 
 #include "proto/rpc.pb.h"
-#include "server/base/coding.h"
+#include "server/base/wire_fields.h"
 
 namespace etcdd::apply {
 namespace {
 
 // Returns the field's number, or 0 unless it is a message.
 uint64_t TakeMessage(std::string_view* from, std::string_view* message) {
-  const uint64_t tag = base::TakeVarint(from).value_or(0);
-  const std::optional<uint64_t> size = base::TakeVarint(from);
-  if (tag != base::BytesTag(static_cast<uint32_t>(tag / 8)) || !size || *size > from->size()) {
-    return 0;
-  }
-  *message = from->substr(0, *size);
-  from->remove_prefix(*size);
-  return tag / 8;
+  base::Field field;
+  if (!base::TakeAnyField(from, &field) || !field.is_bytes() || !field.has_valid_number()) return 0;
+  *message = field.content;
+  return field.number;
 }
 
 bool HasAtMost(std::string_view txn, size_t* parts) {

@@ -1,118 +1,69 @@
 #include "server/apply/wire.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
-#include <vector>
 
 #include "server/base/coding.h"
+#include "server/base/wire_fields.h"
 
 namespace etcdd::apply {
 namespace {
 
-// The protobuf format's own bound, and the nesting its libraries allow.
-constexpr uint64_t kFieldNumberMax = (1u << 29) - 1;
+// The nesting that protobuf's libraries allow.
 constexpr size_t kGroupDepthMax = 100;
 
+// What follows the group `number` whose start was taken; nullopt unless the group is well-formed.
+// A client's request must pass this rule, since the libraries refuse any other group.
+[[gnu::noinline]] std::optional<std::string_view> AfterGroup(uint64_t number,
+                                                             std::string_view rest) {
+  std::array<uint64_t, kGroupDepthMax> open = {number};
+  const auto is_well_formed = [&open](const base::Field& field, size_t depth) {
+    if (field.type() == base::WireType::kStartGroup) {
+      if (depth == kGroupDepthMax) return false;
+      open[depth] = field.number;
+    }
+    const bool ends = field.type() == base::WireType::kEndGroup;
+    return field.has_valid_number() && (!ends || field.number == open[depth - 1]);
+  };
+  return base::SkipGroup(&rest, is_well_formed) ? std::optional(rest) : std::nullopt;
+}
+
 // Walks the fields of one message. A field is a varint or a run of bytes; fixed32, fixed64 and
-// group fields (none of our requests has any) are skipped as unknown.
+// group fields (none of our requests has any) are skipped as unknown. A tag above 32 bits is
+// refused, because other parsers disagree on which field it names.
 class FieldReader {
  public:
   explicit FieldReader(std::string_view bytes) : rest_(bytes) {}
 
   // False at the end or when the bytes are malformed (see ok()).
-  bool Next() {
+  [[gnu::always_inline]] bool Next() {
     if (rest_.empty()) return false;
-    if (!TakeTag()) return Fail();
-    switch (wire_) {
-      case kVarint: {
-        auto value = base::TakeVarint(&rest_);
-        if (!value) return Fail();
-        varint_ = *value;
-        return true;
-      }
-      case kBytes: {
-        auto size = base::TakeVarint(&rest_);
-        if (!size || *size > rest_.size()) return Fail();
-        bytes_ = rest_.substr(0, *size);
-        rest_.remove_prefix(*size);
-        return true;
-      }
-      case kStartGroup:
-        return SkipGroup() || Fail();
-      default:
-        return SkipScalar() || Fail();
-    }
+    if (!base::TakeAnyField(&rest_, &field_) || !field_.has_valid_number()) return Fail();
+    if (!field_.is_group_tag()) return true;
+    if (field_.type() == base::WireType::kEndGroup) return Fail();
+    const std::optional<std::string_view> after = AfterGroup(field_.number, rest_);
+    if (!after) return Fail();
+    rest_ = *after;
+    return true;
   }
 
   bool ok() const { return ok_; }
-  uint32_t field() const { return field_; }
-  bool is_varint() const { return wire_ == kVarint; }
-  bool is_bytes() const { return wire_ == kBytes; }
-  uint64_t varint() const { return varint_; }
-  std::string_view bytes() const { return bytes_; }
+  uint32_t field() const { return static_cast<uint32_t>(field_.number); }
+  bool is_varint() const { return field_.is_varint(); }
+  bool is_bytes() const { return field_.is_bytes(); }
+  uint64_t varint() const { return field_.varint; }
+  std::string_view bytes() const { return field_.content; }
 
  private:
   bool Fail() {
     ok_ = false;
     return false;
   }
-  bool TakeTag() {
-    auto tag = base::TakeVarint(&rest_);
-    if (!tag || (*tag >> 3) == 0 || (*tag >> 3) > kFieldNumberMax) return false;
-    field_ = static_cast<uint32_t>(*tag >> 3);
-    wire_ = static_cast<uint32_t>(*tag & 7);
-    return true;
-  }
-  // What follows the tag of a field that is no group; false when it is malformed or cut short.
-  bool SkipScalar() {
-    if (wire_ == kVarint) return base::TakeVarint(&rest_).has_value();
-    size_t size = 0;
-    if (wire_ == kBytes) {
-      auto taken = base::TakeVarint(&rest_);
-      if (!taken || *taken > rest_.size()) return false;
-      size = static_cast<size_t>(*taken);
-    } else if (wire_ == kFixed64) {
-      size = 8;
-    } else if (wire_ == kFixed32) {
-      size = 4;
-    } else {
-      return false;
-    }
-    if (rest_.size() < size) return false;
-    rest_.remove_prefix(size);
-    return true;
-  }
-  // The rest of a group whose start was taken. Afterwards wire_ is that of its end.
-  bool SkipGroup() {
-    std::vector<uint32_t> open = {field_};
-    while (!open.empty()) {
-      if (!TakeTag()) return false;
-      if (wire_ == kStartGroup) {
-        if (open.size() == kGroupDepthMax) return false;
-        open.push_back(field_);
-      } else if (wire_ == kEndGroup) {
-        if (field_ != open.back()) return false;
-        open.pop_back();
-      } else if (!SkipScalar()) {
-        return false;
-      }
-    }
-    return true;
-  }
-
-  static constexpr uint32_t kVarint = 0;
-  static constexpr uint32_t kFixed64 = 1;
-  static constexpr uint32_t kBytes = 2;
-  static constexpr uint32_t kStartGroup = 3;
-  static constexpr uint32_t kEndGroup = 4;
-  static constexpr uint32_t kFixed32 = 5;
 
   std::string_view rest_;
   bool ok_ = true;
-  uint32_t field_ = 0;
-  uint32_t wire_ = 0;
-  uint64_t varint_ = 0;
-  std::string_view bytes_;
+  base::Field field_;
 };
 
 void Set(const FieldReader& in, int64_t* out) {

@@ -83,6 +83,7 @@ etcdd_library(
     status_macros.h
     strand.h
     strict_fields.h
+    text/host_port.h
     text/json_string.h
     text/kernel_files.h
     text/pem.h
@@ -95,6 +96,7 @@ etcdd_library(
     threads/pausable_work.h
     threads/thread.h
     threads/thread_pool.h
+    wire_fields.h
   DEPENDS
     absl::any_invocable
     absl::flat_hash_map

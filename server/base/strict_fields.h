@@ -10,28 +10,15 @@
 #include <string_view>
 #include <variant>
 
-#include "server/base/coding.h"
+#include "server/base/wire_fields.h"
 
 namespace etcdd::base {
 
-// One field of a message that has only varints and length-delimited fields, for a caller that
-// decides by itself which fields it accepts.
-struct Field {
-  uint64_t tag = 0;
-  uint64_t number = 0;
-  uint64_t varint = 0;
-  std::string_view content;
-};
-
-// Takes the next field off `in`, whatever its number; nullopt at the end, or when it is malformed.
+// Takes the next field off `in`, for a caller that decides by itself which numbers it accepts.
+// nullopt at the end, when the field is malformed, and when it is neither a varint nor bytes.
 inline std::optional<Field> TakeField(std::string_view* in) {
-  const std::optional<uint64_t> tag = TakeVarint(in);
-  const std::optional<uint64_t> value = tag ? TakeVarint(in) : std::nullopt;
-  if (!tag || !value) return std::nullopt;
-  if ((*tag & 7) == VarintTag(0)) return Field{*tag, *tag >> 3, *value, {}};
-  if ((*tag & 7) != BytesTag(0) || *value > in->size()) return std::nullopt;
-  const Field field{*tag, *tag >> 3, 0, in->substr(0, *value)};
-  in->remove_prefix(*value);
+  Field field;
+  if (!TakeAnyField(in, &field) || !(field.is_varint() || field.is_bytes())) return std::nullopt;
   return field;
 }
 
@@ -40,23 +27,20 @@ using FieldPlaces = std::initializer_list<std::variant<uint64_t*, uint32_t*, std
 
 // Takes one field off the front of `in`.
 inline bool TakeField(std::string_view* in, FieldPlaces places) {
-  const std::optional<uint64_t> tag = TakeVarint(in);
-  const std::optional<uint64_t> value = tag ? TakeVarint(in) : std::nullopt;
-  if (!tag || !value || *tag >> 3 == 0 || *tag >> 3 > places.size()) return false;
-  const auto field = static_cast<uint32_t>(*tag >> 3);
-  const auto* const place = places.begin() + (field - 1);
+  Field field;
+  if (!TakeAnyField(in, &field) || field.number == 0 || field.number > places.size()) return false;
+  const auto* const place = places.begin() + (field.number - 1);
   if (const auto* const bytes = std::get_if<std::string_view*>(place)) {
-    if (*tag != BytesTag(field) || *value > in->size()) return false;
-    **bytes = in->substr(0, *value);
-    in->remove_prefix(*value);
-    return true;
+    if (field.is_bytes()) **bytes = field.content;
+    return field.is_bytes();
   }
+  if (!field.is_varint()) return false;
   if (const auto* const narrow = std::get_if<uint32_t*>(place)) {
-    **narrow = static_cast<uint32_t>(*value);
-    return *tag == VarintTag(field) && **narrow == *value;
+    **narrow = static_cast<uint32_t>(field.varint);
+    return **narrow == field.varint;
   }
-  *std::get<uint64_t*>(*place) = *value;
-  return *tag == VarintTag(field);
+  *std::get<uint64_t*>(*place) = field.varint;
+  return true;
 }
 
 inline bool TakeFields(std::string_view in, FieldPlaces places) {

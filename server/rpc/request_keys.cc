@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "proto/parse.h"
-#include "server/base/coding.h"
+#include "server/base/wire_fields.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -11,14 +11,16 @@ namespace {
 // Of Txns in Txns. No deeper one is served.
 constexpr int kWalkedDepthMax = proto::kDepthMax / 2;
 
-enum WireType : uint8_t { kVarint, kFixed64, kLength, kGroupBegin, kGroupEnd, kFixed32 };
-
 // Fields of rpc.proto.
 constexpr uint32_t kRangeEndField = 2;
 constexpr uint32_t kCompareRangeEndField = 64;
 constexpr uint32_t kLastWatchChoiceField = 3;
 enum TxnField : uint32_t { kCompareField = 1, kSuccessField, kFailureField };
 enum OpField : uint32_t { kRangeOp = 1, kPutOp, kDeleteOp, kTxnOp };
+
+// The library cuts a tag to 32 bits, and it parses the Txns and watches that a member serves. Keys
+// behind such a tag must be found too.
+uint32_t LibraryNumber(const base::Field& field) { return static_cast<uint32_t>(field.tag) >> 3; }
 
 // Leaves in `use` what the message does not have: a message that occurs twice is merged.
 bool MergeKeys(std::string_view message, KeyUse* use) {
@@ -105,25 +107,18 @@ class TxnWalk {
 }  // namespace
 
 bool TakeField(std::string_view* message, WireField* field) {
-  std::string_view rest = *message;
-  for (int groups = 0; !rest.empty() && groups >= 0;) {
-    // The library cuts a tag to 32 bits. The project's own parsers refuse a longer one.
-    const auto tag = static_cast<uint32_t>(base::TakeVarint(&rest).value_or(0));
-    if (tag < 8) return false;
-    const auto type = static_cast<WireType>(tag % 8);
-    std::optional<uint64_t> value = 0;
-    if (type == kVarint || type == kLength) value = base::TakeVarint(&rest);
-    if (!value || type > kFixed32) return false;
-    const uint64_t fixed = type == kFixed64 ? 8 : type == kFixed32 ? 4 : 0;
-    const uint64_t size = type == kLength ? *value : fixed;
-    if (size > rest.size()) return false;
-    const std::string_view bytes = rest.substr(0, size);
-    rest.remove_prefix(size);
-    groups += type == kGroupBegin ? 1 : type == kGroupEnd ? -1 : 0;
-    if (groups != 0) continue;
+  const auto has_number = [](const base::Field& inner, size_t /*depth*/) {
+    return LibraryNumber(inner) != 0;
+  };
+  base::Field next;
+  for (std::string_view rest = *message; base::TakeAnyField(&rest, &next);) {
+    if (LibraryNumber(next) == 0 || next.type() == base::WireType::kEndGroup) return false;
+    // An ill-formed group passes: etcd up to 3.6 writes such requests into the log.
+    if (next.is_group_tag() && !base::SkipGroup(&rest, has_number)) return false;
     *message = rest;
-    if (type != kVarint && type != kLength) continue;
-    *field = {tag / 8, type == kLength, *value, bytes};
+    if (!next.is_varint() && !next.is_bytes()) continue;
+    const uint64_t value = next.is_bytes() ? next.content.size() : next.varint;
+    *field = {LibraryNumber(next), next.is_bytes(), value, next.content};
     return true;
   }
   return false;

@@ -7,6 +7,7 @@ etcdd_test(NAME rpc_test
     cancelled_read_test.cc
     client_versions_test.cc
     dispatch_test.cc
+    request_readers_test.cc
     request_stats_test.cc
     retry_pacer_test.cc
     validation_test.cc

@@ -3,10 +3,11 @@ etcdd_library(
   NAME etcdd_utl
   SOURCES advice.cc environment_file.cc lowered_view.cc migrate/migration_plan.cc
     migrate/migration_run.cc output.cc read_commands.cc restore_target.cc source.cc terminal.cc
-    write_commands.cc restore_options.cc confirm.cc scratch_dir.cc
+    write_commands.cc restore_options.cc confirm.cc scratch_dir.cc restore_warning.cc
+    migrate/tls_advice.cc
   HEADERS commands.h confirm.h environment_file.h lowered_view.h migrate/migration_plan.h
     migrate/migration_run.h output.h restore_options.h restore_target.h scratch_dir.h source.h
-    terminal.h
+    terminal.h restore_warning.h migrate/tls_advice.h
   DEPENDS etcdd_backup etcdd_base absl::status absl::statusor absl::strings
   PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_replay etcdd_mvcc etcdd_proto etcdd_raft
     etcdd_rocks_backend etcdd_member etcdd_wal)
@@ -85,7 +86,7 @@ etcdd_binary(NAME etcddutl
     console/console_command.cc console/relay.cc
     doctor/report.cc doctor/doctor_command.cc doctor/endpoints.cc doctor/examine.cc
     foreign_commands.cc main.cc member_settings.cc resize_command.cc
-    migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc number_flags.cc
+    migrate/migrate_cluster.cc migrate/migration_facts.cc number_flags.cc
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc
     usage/quota.cc usage/rows.cc failover_command.cc undo/lost/lost_writes_command.cc
     init/init_command.cc set_aside_command.cc help.cc restore_command.cc

@@ -17,6 +17,7 @@
 #include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/restore_options.h"
 #include "cmd/etcddutl/restore_target.h"
+#include "cmd/etcddutl/restore_warning.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
@@ -43,7 +44,7 @@ struct SnapshotPlan {
   uint32_t hash = 0;
   int64_t raise_to = 0;  // 0: the revision is kept
   membership::RevisionReuse reuse = membership::RevisionReuse::kNone;
-  std::vector<std::string> warnings = {};
+  RestoreWarnings warnings = {};
 };
 
 absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags) {
@@ -60,17 +61,12 @@ absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags) {
   plan.raise_to = next.raise_to;
   plan.reuse = next.reuse;
   if (!flags.own_archive.url.empty()) {
-    plan.warnings.emplace_back(
-        "the archive will not know that this cluster replaces the old one. Give all members a new "
-        "--backup-url before you start them");
+    plan.warnings.push_back(
+        {RestoreWarning::Kind::kNeedsNewArchive,
+         "the archive will not know that this cluster replaces the old one. Give all members a new "
+         "--backup-url before you start them"});
   }
   return plan;
-}
-
-void PrintRestoreWarnings(const std::vector<std::string>& warnings) {
-  for (const std::string& warning : warnings) {
-    std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
-  }
 }
 
 absl::Status RestoreSnapshotFile(const BackupFlags& flags, bool is_json) {
@@ -92,8 +88,9 @@ absl::Status RestoreSnapshotFile(const BackupFlags& flags, bool is_json) {
   ETCDD_ASSIGN_OR_RETURN(const std::string aside,
                          RestoreFileInto(member, options, work.place().progress));
   work.WipeBar();
-  PrintRestoreWarnings(members.warnings);
-  members.warnings.insert(members.warnings.end(), plan.warnings.begin(), plan.warnings.end());
+  RestoreWarnings warnings = WarningsOfKind(RestoreWarning::Kind::kMembers, members.warnings);
+  PrintRestoreWarnings(warnings);
+  warnings.insert(warnings.end(), plan.warnings.begin(), plan.warnings.end());
   const RestoreResult result{state, "", plan.raise_to, aside, members};
   const std::string text =
       is_json ? absl::StrCat(R"({"revision":)", plan.revision, R"(,"raisedTo":)",
@@ -101,8 +98,8 @@ absl::Status RestoreSnapshotFile(const BackupFlags& flags, bool is_json) {
                              R"(,"dataDir":)", JsonText(member.DataDirOrDefault()),
                              R"(,"flagsForOtherMembers":)", JsonText(result.FlagsForOthers()),
                              aside.empty() ? "" : R"(,"oldData":)" + JsonText(aside),
-                             member.IsDryRun() ? R"(,"dryRun":true)" : "", R"(,"warnings":)",
-                             JsonList(members.warnings, JsonText), "}\n")
+                             member.IsDryRun() ? R"(,"dryRun":true)" : "", ",",
+                             WarningsAsJsonFields(warnings), "}\n")
               : result.Text(member);
   std::fputs(text.c_str(), stdout);
   return absl::OkStatus();

@@ -12,10 +12,11 @@ etcdd_test(
     shared_settings_test.cc
   DEPENDS etcdd_flags etcdd_test_support)
 etcdd_test(NAME migration_plan_test SOURCES migration_plan_test.cc migration_run_test.cc
-  DEPENDS etcdd_utl)
+  tls_advice_test.cc DEPENDS etcdd_utl)
 etcdd_test(OPTIMISED NAME cluster_plan_test SOURCES cluster_model.cc cluster_plan_test.cc
   DEPENDS etcdd_base etcdd_utl_cluster_plan)
 etcdd_test(OPTIMISED NAME restore_plan_test SOURCES restore_model.cc restore_plan_test.cc
   DEPENDS etcdd_base etcdd_utl_cluster_plan)
+etcdd_test(NAME restore_record_test SOURCES restore_record_test.cc DEPENDS etcdd_utl_cluster)
 etcdd_test(NAME environment_file_test SOURCES environment_file_test.cc DEPENDS etcdd_utl)
 etcdd_test(NAME terminal_test SOURCES terminal_test.cc DEPENDS etcdd_utl)

@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "cmd/etcddutl/archive/open_archive.h"
 #include "cmd/etcddutl/commands.h"
+#include "cmd/etcddutl/restore_warning.h"
 #include "server/backup/replay/next_revision.h"
 #include "server/config/config.h"
 
@@ -52,6 +53,6 @@ struct RestoreRevision {
 // Reads the member's disk and its own archive too. Adds a warning if revisions may repeat.
 absl::StatusOr<RestoreRevision> RevisionOfRestore(const BackupFlags& flags,
                                                   replay::RevisionSources sources,
-                                                  std::vector<std::string>* warnings);
+                                                  RestoreWarnings* warnings);
 
 }  // namespace etcdd::utl

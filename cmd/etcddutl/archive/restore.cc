@@ -15,6 +15,7 @@
 #include "cmd/etcddutl/lowered_view.h"
 #include "cmd/etcddutl/restore_options.h"
 #include "cmd/etcddutl/restore_target.h"
+#include "cmd/etcddutl/restore_warning.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/backup_file.h"
@@ -25,6 +26,8 @@
 
 namespace etcdd::utl {
 namespace {
+
+using WarningKind = RestoreWarning::Kind;
 
 struct RestoreRequest : replay::RestorePoint {
   const BackupFlags* flags = nullptr;
@@ -115,24 +118,28 @@ absl::StatusOr<replay::Rebuilt> MakeBackupFile(const RestoreRequest& request,
   return replay::RebuildIn(request, place, scratch->PathOf("db"), finish);
 }
 
-std::vector<std::string> WarningsOf(const RestoreRequest& request, const OpenedArchive& opened,
-                                    const replay::Rebuilt& rebuilt) {
-  std::vector<std::string> warnings = request.members.warnings;
+RestoreWarnings WarningsOf(const RestoreRequest& request, const OpenedArchive& opened,
+                           const replay::Rebuilt& rebuilt) {
+  RestoreWarnings warnings = WarningsOfKind(WarningKind::kMembers, request.members.warnings);
   for (const absl::Status& status : rebuilt.bypassed) {
-    warnings.push_back(absl::StrCat(status.message(), ". The restore did without this file"));
+    warnings.push_back({WarningKind::kUnusedFile,
+                        absl::StrCat(status.message(), ". The restore did without this file")});
   }
   if (replay::MayLackWrites(*request.timeline, rebuilt.end, request.target)) {
-    warnings.push_back(absl::StrCat(
-        "the timeline ends at ", replay::TimeText(request.timeline->last_seen),
-        ". The cluster was idle from then on, or its writes did not reach the archive"));
+    warnings.push_back(
+        {WarningKind::kWritesMayLack,
+         absl::StrCat(
+             "the timeline ends at ", replay::TimeText(request.timeline->last_seen),
+             ". The cluster was idle from then on, or its writes did not reach the archive")});
   }
   if (opened.timelines.size() > 1) {
-    warnings.push_back("the archive has several timelines; --timeline chooses among " +
-                       TimelineNames(opened.timelines));
+    warnings.push_back({WarningKind::kOtherTimelines,
+                        "the archive has several timelines; --timeline chooses among " +
+                            TimelineNames(opened.timelines)});
   }
   for (const objects::ObjectInfo& file : opened.catalog.foreign) {
     if (!file.name.starts_with(request.timeline->id.Name())) continue;
-    warnings.push_back("foreign file, which is not used: " + file.name);
+    warnings.push_back({WarningKind::kUnusedFile, "foreign file, which is not used: " + file.name});
   }
   return warnings;
 }
@@ -153,7 +160,7 @@ RestoreResult ResultOf(const RestoreRequest& request, const replay::Rebuilt& reb
 }
 
 std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& rebuilt,
-                       const std::string& aside, const std::vector<std::string>& warnings) {
+                       const std::string& aside, const RestoreWarnings& warnings) {
   const BackupFlags& flags = *request.flags;
   const bool is_file = !flags.to_file.empty();
   return absl::StrCat(
@@ -168,15 +175,15 @@ std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& reb
       rebuilt.compared_at.has_value() ? PositionJson(*rebuilt.compared_at) : "null",
       R"(,"flagsForOtherMembers":)", JsonText(ResultOf(request, rebuilt, aside).FlagsForOthers()),
       flags.member.IsDryRun() ? R"(,"dryRun":true)" : "",
-      aside.empty() ? "" : R"(,"oldData":)" + JsonText(aside), R"(,"warnings":)",
-      JsonList(warnings, JsonText), "}\n");
+      aside.empty() ? "" : R"(,"oldData":)" + JsonText(aside), ",", WarningsAsJsonFields(warnings),
+      "}\n");
 }
 
 }  // namespace
 
 absl::StatusOr<RestoreRevision> RevisionOfRestore(const BackupFlags& flags,
                                                   replay::RevisionSources sources,
-                                                  std::vector<std::string>* warnings) {
+                                                  RestoreWarnings* warnings) {
   if (flags.keep_revision && !flags.to_file.empty()) return RestoreRevision();
   if (flags.to_file.empty()) sources.disk = OldRevisions(flags.member);
   if (!flags.keep_revision && flags.own_archive.url != flags.archive.url) {
@@ -187,8 +194,11 @@ absl::StatusOr<RestoreRevision> RevisionOfRestore(const BackupFlags& flags,
     ETCDD_ASSIGN_OR_RETURN(chosen, replay::ChooseRevision(sources, flags.raise_to));
   }
   const bool is_given = flags.raise_to.has_value();
-  std::string doubt = replay::RevisionDoubt(sources, chosen, is_given);
-  if (!doubt.empty()) warnings->push_back(std::move(doubt));
+  if (const auto doubt = replay::FindRevisionDoubt(sources, chosen, is_given)) {
+    warnings->push_back({doubt->lacks_old_revision ? WarningKind::kOldRevisionUnknown
+                                                   : WarningKind::kRevisionMayRepeat,
+                         doubt->text});
+  }
   return RestoreRevision{chosen, replay::ReuseAfterRestore(sources, chosen, is_given)};
 }
 
@@ -207,7 +217,7 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   request.timeline = plan.timeline;
   request.target = plan.target;
   const replay::RevisionSources of_archive{.archived = replay::HighestRevision(opened.catalog)};
-  std::vector<std::string> doubts;
+  RestoreWarnings doubts;
   ETCDD_ASSIGN_OR_RETURN(const RestoreRevision next, RevisionOfRestore(flags, of_archive, &doubts));
   request.raise_to = next.raise_to;
   if (flags.to_file.empty()) ETCDD_RETURN_IF_ERROR(PrepareDataDir(request, plan));
@@ -218,21 +228,21 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
                          flags.to_file.empty() ? MakeDataDir(request, work.place(), &aside)
                                                : MakeBackupFile(request, work.place()));
   work.WipeBar();
-  std::vector<std::string> warnings = WarningsOf(request, opened, rebuilt);
+  RestoreWarnings warnings = WarningsOf(request, opened, rebuilt);
   warnings.insert(warnings.end(), doubts.begin(), doubts.end());
   if (!request.options.others.empty() && !flags.raise_to &&
       request.raise_to > replay::ChooseRevision(of_archive).value_or(0)) {
-    warnings.push_back(absl::StrCat(
-        "the old cluster's revision is higher than this archive's. Restore every member with "
-        "--raise-to ",
-        request.raise_to, ", or they may form two clusters"));
+    warnings.push_back(
+        {WarningKind::kNeedsSameBump,
+         absl::StrCat(
+             "the old cluster's revision is higher than this archive's. Restore every member with "
+             "--raise-to ",
+             request.raise_to, ", or they may form two clusters")});
   }
-  for (const std::string& text : {plan.shortfall, plan.left_behind}) {
-    if (!text.empty()) warnings.push_back(text);
-  }
-  for (const std::string& warning : warnings) {
-    std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
-  }
+  if (!plan.shortfall.empty()) warnings.push_back({WarningKind::kWritesMayLack, plan.shortfall});
+  if (!plan.left_behind.empty())
+    warnings.push_back({WarningKind::kOtherTimelines, plan.left_behind});
+  PrintRestoreWarnings(warnings);
   std::fputs((is_json ? ResultJson(request, rebuilt, aside, warnings)
                       : ResultOf(request, rebuilt, aside).Text(flags.member))
                  .c_str(),

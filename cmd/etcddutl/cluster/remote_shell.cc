@@ -14,6 +14,8 @@
 #include <cstring>
 #include <utility>
 
+#include "absl/strings/cord.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
@@ -29,6 +31,7 @@ namespace {
 
 // The login shell may be any shell.
 constexpr char kRootShell[] = "sh -c '[ \"$(id -u)\" = 0 ] && exec sh; exec sudo -n sh'";
+constexpr char kExitCodePayload[] = "etcdd/exit-code";
 constexpr size_t kPieceBytes = 1 << 20;
 constexpr size_t kReplyBytesMax = 64 << 20;
 constexpr int kPollMilliseconds = 100;
@@ -135,10 +138,11 @@ absl::StatusOr<std::string> RemoteShell::AwaitReply(std::string_view bytes,
     return end != std::string::npos;
   }));
   std::string output = received_.substr(0, at);
-  const bool is_ok = received_[at + mark.size()] == '0';
+  const std::string code = received_.substr(at + mark.size(), end - at - mark.size());
   received_.erase(0, end + 1);
-  if (is_ok) return output;
-  return absl::FailedPreconditionError(output);
+  if (code.starts_with('0')) return output;
+  int exit_code = 0;
+  return RemoteFailure(absl::SimpleAtoi(code, &exit_code) ? exit_code : 1, output);
 }
 
 absl::StatusOr<std::string> RemoteShell::Request(const std::vector<std::string>& words,
@@ -202,6 +206,18 @@ absl::Status RemoteShell::Upload(const std::string& name, const std::string& pat
     return Exchange(piece, timeout_, [] { return true; });
   }));
   return AwaitReply("", timeout_).status();
+}
+
+absl::Status RemoteFailure(int exit_code, const std::string& output) {
+  absl::Status failure = absl::FailedPreconditionError(output);
+  failure.SetPayload(kExitCodePayload, absl::Cord(absl::StrCat(exit_code)));
+  return failure;
+}
+
+int ExitCodeIn(const absl::Status& status) {
+  const std::string code(status.GetPayload(kExitCodePayload).value_or(absl::Cord()));
+  int exit_code = 0;
+  return absl::SimpleAtoi(code, &exit_code) ? exit_code : 0;
 }
 
 std::string LastLines(std::string_view output) {

@@ -85,4 +85,9 @@ std::string LastLines(std::string_view output);
 absl::Status ReadInPieces(const std::string& path,
                           absl::FunctionRef<absl::Status(std::string_view)> take);
 
+// The error of a function that has printed `output`, and has failed with this code.
+absl::Status RemoteFailure(int exit_code, const std::string& output);
+// 0: `status` is no RemoteFailure.
+int ExitCodeIn(const absl::Status& status);
+
 }  // namespace etcdd::utl::cluster

@@ -23,6 +23,7 @@
 #include "cmd/etcddutl/cluster/restore_record.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
+#include "cmd/etcddutl/restore_warning.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/replay/next_revision.h"
 #include "server/base/clock.h"
@@ -67,17 +68,6 @@ RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe, bool has_q
   described.has_leader = m.has_leader;
   described.is_settled = m.IsSettled();
   return described;
-}
-
-// Only the text tells the cause, since it may come from the etcddutl of an earlier release.
-bool LacksSpace(const absl::Status& built) {
-  const std::string cause = LastLines(std::string(built.message()));
-  return absl::StrContains(cause, "not enough disk space") ||
-         absl::StrContains(cause, "No space left");
-}
-
-bool LacksMemory(const absl::Status& built) {
-  return absl::StrContains(LastLines(std::string(built.message())), "not enough memory");
 }
 
 class Restorer {
@@ -321,7 +311,7 @@ class Restorer {
     if (is_first && !run_.file.empty()) Say("Copy " + run_.file + " to the machines");
     if (is_first) Say("Try the restore on each machine, and keep the result beside the old data");
     std::vector<RestoredCopy> copies(hosts_.size());
-    std::vector<Words> warnings(hosts_.size());
+    std::vector<RestoreWarnings> warnings(hosts_.size());
     std::vector<int64_t> revisions(hosts_.size());
     const auto build = [&](size_t i) -> absl::Status {
       if (!facts_.machines[i].copy) revisions[i] = RevisionOnDisk(i);
@@ -403,17 +393,11 @@ class Restorer {
     return json.is_object() && json["revision"].is_number() ? json["revision"].get<int64_t>() : 0;
   }
 
-  // The other machine's etcddutl may be of an earlier release, and its JSON has only the texts.
-  void PassOn(const Words& warnings) const {
-    // A build sees the old data only as data that was set aside, so it always doubts the bump.
+  void PassOn(const RestoreWarnings& warnings) const {
     const bool knows_revision = facts_.revision != 0 || revision_on_disks_ > 1 ||
                                 std::ranges::any_of(facts_.machines, &RestoreMachine::is_in_place);
-    for (const std::string& warning : warnings) {
-      if (knows_revision && absl::StrContains(warning, "give a higher --raise-to")) continue;
-      // These are for those who restore by hand. Finish has the counterpart of the first.
-      if (absl::StrContains(warning, "new --backup-url")) continue;
-      if (absl::StrContains(warning, "Restore every member with")) continue;
-      Say("Warning: " + ForTerminal(warning));
+    for (const RestoreWarning& warning : warnings) {
+      if (ConcernsUser(warning, knows_revision)) Say("Warning: " + ForTerminal(warning.text));
     }
   }
 

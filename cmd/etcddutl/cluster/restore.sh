@@ -109,15 +109,22 @@ find_reserves() {
 
 is_same_disk() { [ "$(stat -Lc %d -- "$1")" = "$(stat -Lc %d -- "$2")" ]; }
 
-# Prints why the build must end, if it must.
+# The workstation advises by these exit codes; see restore_record.cc.
+no_space=81
+no_memory=82
+
+# If the build must end, prints why, and fails with the code for that.
 shortage() {
   if [ "$(free_mib "$home")" -lt "$disk_reserve" ]; then
     echo "not enough disk space for a second copy of the data: $home has $free_before MiB free," \
       "and $disk_reserve MiB of that must stay free"
+    return $no_space
   elif [ "$(memory_mib MemAvailable)" -lt "$memory_reserve" ]; then
     echo "not enough memory to build the data beside the running member"
+    return $no_memory
   elif ! has_session; then
     echo "the workstation has gone"
+    return 1
   fi
 }
 
@@ -158,7 +165,7 @@ check_upload() {
   free=$(free_mib "${uploads%/*}")
   [ "$free" -ge $(($2 + disk_reserve)) ] ||
     refuse "not enough disk space for the snapshot file: ${uploads%/*} has $free MiB free, and" \
-      "needs $(($2 + disk_reserve)) MiB"
+      "needs $(($2 + disk_reserve)) MiB" || return $no_space
 }
 
 # check_start FILE...: whether the running member would start again. Its settings name the files.
@@ -220,8 +227,8 @@ build_copy() {
   find_reserves "$1"
   shift
   free_before=$(free_mib "$home")
-  cause=$(shortage)
-  [ -z "$cause" ] || refuse "$cause"
+  cause=$(shortage) || cause_code=$?
+  [ -z "$cause" ] || refuse "$cause" || return "$cause_code"
   check_other_disks
   make_stage
   make_dir "$stage/new"
@@ -237,12 +244,13 @@ build_copy() {
   builder=$!
   while kill -0 $builder 2>/dev/null && [ -z "$cause" ]; do
     sleep 0.1
-    cause=$(shortage)
+    cause=$(shortage) || cause_code=$?
   done
   [ -z "$cause" ] || kill -KILL $builder 2>/dev/null || true
   wait $builder && [ -z "$cause" ] && return
   discard_copy
-  [ -n "$cause" ] && refuse "$cause"
+  [ -n "$cause" ] || return 1
+  refuse "$cause" || return "$cause_code"
 }
 
 # The revision of the stopped member's data.

@@ -1,7 +1,9 @@
 #include "cmd/etcddutl/cluster/restore_record.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
@@ -9,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "cmd/etcddutl/cluster/remote_shell.h"
 #include "server/base/json.h"
 
 namespace etcdd::utl::cluster {
@@ -17,6 +20,9 @@ namespace {
 constexpr char kRanWord[] = " ran";
 // systemd kills a member that takes longer than 90 s to stop.
 constexpr int64_t kStopSecondsMax = 120;
+// As in restore.sh.
+constexpr int kNoSpaceExitCode = 81;
+constexpr int kNoMemoryExitCode = 82;
 
 // The number that follows `prefix` in `text`, or 0.
 int64_t NumberAfter(const std::string& prefix, const std::string& text) {
@@ -28,6 +34,7 @@ int64_t NumberAfter(const std::string& prefix, const std::string& text) {
                                                                                          : 0;
 }
 
+// The record of 1.4.0 has the first revision only in its description of the state.
 void DescribeInPlace(const Probe& stage, RestoreMachine& m) {
   m.is_in_place = true;
   m.choice.first_revision = std::max(NumberAfter(", bumped to ", m.choice.state),
@@ -91,7 +98,7 @@ void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m) 
 }
 
 absl::StatusOr<RestoredCopy> ParseRestoredCopy(const std::string& output,
-                                               std::vector<std::string>& warnings) {
+                                               RestoreWarnings& warnings) {
   for (const absl::string_view line : absl::StrSplit(output, '\n')) {
     nlohmann::json json = base::ParseJson({line.data(), line.size()});
     if (!json.is_object() || !json["revision"].is_number() || !json["warnings"].is_array())
@@ -104,12 +111,33 @@ absl::StatusOr<RestoredCopy> ParseRestoredCopy(const std::string& output,
       copy.state_flags = {"--timeline=" + json["timeline"].get<std::string>(),
                           absl::StrCat("--log-index=", json["logIndex"].get<uint64_t>())};
     }
-    for (const nlohmann::json& each : json["warnings"]) {
-      if (each.is_string()) warnings.push_back(each.get<std::string>());
+    const nlohmann::json& texts = json["warnings"];
+    const nlohmann::json& kinds = json["warningKinds"];
+    for (size_t i = 0; i < texts.size(); ++i) {
+      if (!texts[i].is_string()) continue;
+      const bool has_kind = kinds.is_array() && i < kinds.size() && kinds[i].is_string();
+      warnings.push_back(ParseRestoreWarning(has_kind ? kinds[i].get<std::string>() : "",
+                                             texts[i].get<std::string>()));
     }
     return copy;
   }
   return absl::InternalError("`etcddutl restore` has printed no result\n" + output);
 }
+
+bool ConcernsUser(const RestoreWarning& warning, bool knows_revision) {
+  using enum RestoreWarning::Kind;
+  // A build sees the old data only as data that was set aside, so it always doubts the bump.
+  if (warning.kind == kOldRevisionUnknown) return !knows_revision;
+  // These are for those who restore by hand. `cluster restore` has its own warning for the first.
+  return warning.kind != kNeedsNewArchive && warning.kind != kNeedsSameBump;
+}
+
+bool LacksSpace(const absl::Status& built) {
+  // This is the C library's text for ENOSPC. The machine's programs exit with 1 at any error.
+  return ExitCodeIn(built) == kNoSpaceExitCode ||
+         absl::StrContains(LastLines(std::string(built.message())), "No space left");
+}
+
+bool LacksMemory(const absl::Status& built) { return ExitCodeIn(built) == kNoMemoryExitCode; }
 
 }  // namespace etcdd::utl::cluster

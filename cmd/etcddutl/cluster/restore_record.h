@@ -10,11 +10,12 @@
 // Thread-safe: no state.
 
 #include <string>
-#include <vector>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/etcddutl/cluster/probe.h"
 #include "cmd/etcddutl/cluster/restore_plan.h"
+#include "cmd/etcddutl/restore_warning.h"
 
 namespace etcdd::utl::cluster {
 
@@ -25,6 +26,14 @@ void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m);
 
 // From the JSON that `etcddutl restore` has printed.
 absl::StatusOr<RestoredCopy> ParseRestoredCopy(const std::string& output,
-                                               std::vector<std::string>& warnings);
+                                               RestoreWarnings& warnings);
+
+// Whether the user of `cluster restore` needs this warning of a build. `knows_revision`: the
+// workstation knows the old cluster's revision.
+bool ConcernsUser(const RestoreWarning& warning, bool knows_revision);
+
+// Why a build, or a check before it, has failed.
+bool LacksSpace(const absl::Status& built);
+bool LacksMemory(const absl::Status& built);
 
 }  // namespace etcdd::utl::cluster

@@ -24,6 +24,9 @@ std::string ReasonToWait(const absl::StatusOr<ClusterFacts>& cluster,
   return next.may_pass ? next.text : "";
 }
 
+// A reason may quote the errors of any server or library, which have their advice in the same text.
+std::string FirstSentence(const std::string& text) { return text.substr(0, text.find(". ")); }
+
 absl::StatusOr<ClusterFacts> Await(const membership::Member& changed, const MigrationSteps& steps,
                                    absl::Duration timeout) {
   const absl::Duration until = steps.now() + timeout;
@@ -38,7 +41,7 @@ absl::StatusOr<ClusterFacts> Await(const membership::Member& changed, const Migr
                                                       absl::FormatDuration(timeout), ": ", reason));
     }
     // The advice after the first sentence applies only once the time is over.
-    const std::string fact = reason.substr(0, reason.find(". "));
+    const std::string fact = FirstSentence(reason);
     if (std::exchange(reported, fact) != fact) steps.report("Waiting: " + fact);
     steps.pause();
   }

@@ -101,23 +101,28 @@ membership::RevisionReuse ReuseAfterRestore(const RevisionSources& sources, int6
       {.headroom = chosen - highest, .may_miss_a_bump = !is_given && !shows_last_cluster});
 }
 
-std::string RevisionDoubt(const RevisionSources& sources, int64_t chosen, bool is_given) {
+std::optional<RevisionDoubt> FindRevisionDoubt(const RevisionSources& sources, int64_t chosen,
+                                               bool is_given) {
   const membership::RevisionReuse reuse = ReuseAfterRestore(sources, chosen, is_given);
-  if (reuse == membership::RevisionReuse::kNone) return "";
+  if (reuse == membership::RevisionReuse::kNone) return std::nullopt;
   if (is_given && chosen <= sources.archived) {
-    return absl::StrCat("the archive has reached revision ", sources.archived,
-                        ". Unless the restored cluster itself has written that, ",
-                        server::kRestartClients);
+    return RevisionDoubt{.text =
+                             absl::StrCat("the archive has reached revision ", sources.archived,
+                                          ". Unless the restored cluster itself has written that, ",
+                                          server::kRestartClients)};
   }
-  if (reuse == membership::RevisionReuse::kNotBumped) return server::ReuseText(reuse);
-  return absl::StrCat(IsUsed(sources.archived)
-                          ? "this member's last data does not confirm the archive's revision"
-                          : "no stopped member's data and no archive tells the old cluster's "
-                            "revision",
-                      ". If the old cluster has reached ", chosen,
-                      ", as after an earlier restore, give a higher --raise-to. If you cannot "
-                      "tell, ",
-                      server::kRestartClients);
+  if (reuse == membership::RevisionReuse::kNotBumped) {
+    return RevisionDoubt{.text = server::ReuseText(reuse)};
+  }
+  const std::string text = absl::StrCat(
+      IsUsed(sources.archived) ? "this member's last data does not confirm the archive's revision"
+                               : "no stopped member's data and no archive tells the old cluster's "
+                                 "revision",
+      ". If the old cluster has reached ", chosen,
+      ", as after an earlier restore, give a higher --raise-to. If you cannot "
+      "tell, ",
+      server::kRestartClients);
+  return RevisionDoubt{.lacks_old_revision = true, .text = text};
 }
 
 }  // namespace etcdd::replay

@@ -47,7 +47,13 @@ absl::StatusOr<int64_t> ChooseRevision(const RevisionSources& sources,
 // Whoever gives the revision answers for what the sources do not show.
 membership::RevisionReuse ReuseAfterRestore(const RevisionSources& sources, int64_t chosen,
                                             bool is_given);
-// Says why they may have, and what to do. Empty: the sources rule that out.
-std::string RevisionDoubt(const RevisionSources& sources, int64_t chosen, bool is_given);
+
+struct RevisionDoubt {
+  bool lacks_old_revision = false;  // the bump may well be enough, but no source confirms that
+  std::string text;                 // why clients may have seen those revisions, and what to do
+};
+// nullopt: the sources rule that out.
+std::optional<RevisionDoubt> FindRevisionDoubt(const RevisionSources& sources, int64_t chosen,
+                                               bool is_given);
 
 }  // namespace etcdd::replay

@@ -14,6 +14,9 @@
 
 namespace etcdd::net {
 
+// In the error of a handshake whose other side shows no such certificate.
+inline constexpr char kPeerLacksSecret[] = "the peer has no secret of this --peer-tls-secret-file";
+
 struct DerivedCertificates {
   std::vector<X509Ptr> authorities;  // one for each secret
   // Has a new random key, and a chain to each CA. So any one shared secret connects two members.

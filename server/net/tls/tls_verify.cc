@@ -18,6 +18,7 @@
 #include "server/base/text/host_port.h"
 #include "server/net/tls/certificate_chain.h"
 #include "server/net/tls/certificate_names.h"
+#include "server/net/tls/derived_certificates.h"
 #include "server/net/tls/revocable_connections.h"
 
 namespace etcdd::net {
@@ -101,8 +102,7 @@ CertificateFault FindFault(const std::vector<CertificatePtr>& shown, X509_STORE_
   const CertificateFault fault =
       ChainFault(shown, store, use, base::NewSystemClock()->Wall(), trusted_key);
   if (fault.any() && uses_secrets) {
-    return {fault.error,
-            absl::StrCat(kNotVerified, "the peer has no secret of this --peer-tls-secret-file")};
+    return {fault.error, absl::StrCat(kNotVerified, kPeerLacksSecret)};
   }
   if (fault.any()) return {fault.error, kNotVerified + fault.text};
   if (facts.revoked != nullptr) {

@@ -9,6 +9,7 @@
 #include "server/health/diagnosis.h"
 #include "server/health/precedence.h"
 #include "server/health/remedies.h"
+#include "server/health/report_texts.h"
 
 namespace etcdd::server {
 namespace {
@@ -30,7 +31,9 @@ void MergeOwnConditions(uint64_t id, const v1::OverviewResponse& own,
     if (each.member_id() != id) continue;
     // It may refer to a condition that `report` lacks.
     const auto* const text = std::ranges::find(texts, each.name(), &ConditionText::name);
-    if (IsDeferred(each) && text != texts.end()) each.set_remedy(std::string(text->remedy));
+    if (KindOfRemedy(each) == RemedyKind::kDeferred && text != texts.end()) {
+      each.set_remedy(std::string(text->remedy));
+    }
     MergeCondition(each, report->mutable_conditions());
   }
 }
@@ -72,6 +75,7 @@ void MergeCutOffMembers(const ReportsById& others, v1::OverviewResponse* report)
           FirewallRemedy(*report, each.member_id())));
     }
   }
+  if (quorum_runs) DeferRemedies(report, Voters::kEnoughRun);
 }
 
 }  // namespace etcdd::server

@@ -4,17 +4,15 @@
 #include <cstdint>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/condition.h"
 #include "server/health/diagnosis.h"
+#include "server/health/report_texts.h"
 
 namespace etcdd::server {
 namespace {
 
 using Kinds = std::vector<base::ConditionKind>;
-
-constexpr char kDeferral[] = "First follow the remedy of ";
 
 enum class Scope : uint8_t {
   kCluster,
@@ -26,8 +24,8 @@ struct Rule {
   base::ConditionKind first;
   Scope scope;
   Kinds later;
-  const char* warning = "";    // what the later ones must still say
-  const char* if_begins = "";  // only a later one whose remedy begins so refers to the first
+  const char* warning = "";   // what the later ones must still say
+  bool needs_voters = false;  // it holds only with Voters::kEnoughRun
 };
 
 Kinds Both(Kinds one, const Kinds& other) {
@@ -51,7 +49,7 @@ std::vector<Rule> Rules() {
       {kOtherCluster, Scope::kCluster, Both(keep_this_side, {kMembersDiverged})},
       {kMembersDiverged, Scope::kCluster, keep_this_side},
       // The old addresses bring a quorum back only if enough voters run, which cut_off.cc finds.
-      {kAddressChanged, Scope::kClusterIfVoter, {kNoQuorum}, "", "Enough voters run"},
+      {kAddressChanged, Scope::kClusterIfVoter, {kNoQuorum}, "", /*needs_voters=*/true},
       {kAddressChanged, Scope::kSameMember, reconnect},
       // A replacement needs a quorum, and the quorum may need this member.
       {kNoQuorum, Scope::kCluster, {kCorruptionAlarm}, "Do not fail over to it. "},
@@ -70,7 +68,6 @@ const v1::Condition* FirstBy(const Rule& rule, const v1::OverviewResponse& overv
                              const v1::Condition& later) {
   const auto is_later = [&later](base::ConditionKind kind) { return IsKind(later, kind); };
   if (std::ranges::none_of(rule.later, is_later)) return nullptr;
-  if (!later.remedy().starts_with(rule.if_begins)) return nullptr;
   for (const v1::Condition& each : overview.conditions()) {
     if (!IsKind(each, rule.first)) continue;
     if (rule.scope == Scope::kSameMember && each.member_id() != later.member_id()) continue;
@@ -82,20 +79,17 @@ const v1::Condition* FirstBy(const Rule& rule, const v1::OverviewResponse& overv
 
 }  // namespace
 
-void DeferRemedies(v1::OverviewResponse* overview) {
+void DeferRemedies(v1::OverviewResponse* overview, Voters voters) {
   static const auto* const rules = new std::vector<Rule>(Rules());
   for (v1::Condition& each : *overview->mutable_conditions()) {
     for (const Rule& rule : *rules) {
+      if (rule.needs_voters && voters != Voters::kEnoughRun) continue;
       const v1::Condition* const first = FirstBy(rule, *overview, each);
       if (first == nullptr) continue;
-      each.set_remedy(absl::StrCat(rule.warning, kDeferral, first->name(), "."));
+      each.set_remedy(absl::StrCat(rule.warning, kDeferralWords, first->name(), "."));
       break;
     }
   }
-}
-
-bool IsDeferred(const v1::Condition& condition) {
-  return absl::StrContains(condition.remedy(), kDeferral);
 }
 
 }  // namespace etcdd::server

@@ -6,15 +6,17 @@
 //
 // Pure functions.
 
+#include <cstdint>
+
 #include "proto/overview.pb.h"
 
 namespace etcdd::server {
 
+// Only `etcddutl doctor` can know that enough voters run although they have no quorum.
+enum class Voters : uint8_t { kUnknown, kEnoughRun };
+
 // Replaces each remedy over which another condition takes precedence. Call it again after adding a
 // condition or changing a remedy.
-void DeferRemedies(v1::OverviewResponse* overview);
-
-// Whether its remedy only refers to that of another condition.
-bool IsDeferred(const v1::Condition& condition);
+void DeferRemedies(v1::OverviewResponse* overview, Voters voters = Voters::kUnknown);
 
 }  // namespace etcdd::server

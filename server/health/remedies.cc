@@ -13,8 +13,8 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "server/config/config.h"
-#include "server/health/condition_texts.h"
 #include "server/health/diagnosis.h"
+#include "server/health/report_texts.h"
 
 namespace etcdd::server {
 namespace {
@@ -127,9 +127,8 @@ std::string CompletedRemedy(const v1::OverviewResponse& overview, const v1::Memb
     return "Its clock is wrong, so first follow the remedy of clock_skew. " + remedy;
   }
   if (history.revision() == 0) return remedy;  // earlier releases do not tell it
-  // A compaction frees no leases and no users. Members tell the largest part only in this text.
-  if ((is(kKeyMemoryFull) || is(kKeyMemoryAlmostFull)) &&
-      absl::StrContains(condition.detail(), "keys and their history take the most")) {
+  // A compaction frees no leases and no users.
+  if ((is(kKeyMemoryFull) || is(kKeyMemoryAlmostFull)) && KeysTakeMostMemory(condition)) {
     return FullMemoryRemedy(history, remedy);
   }
   if (is(kDatabaseAlmostFull)) return FullDatabaseRemedy(history);
@@ -139,14 +138,6 @@ std::string CompletedRemedy(const v1::OverviewResponse& overview, const v1::Memb
            "disarm`.";
   }
   return remedy;
-}
-
-// Steps continue the general remedy, and would not fit one that has replaced it.
-bool HasGeneralRemedy(const v1::Condition& condition) {
-  const auto texts = ConditionTexts();
-  const auto* const text = std::ranges::find(texts, condition.name(), &ConditionText::name);
-  return text != texts.end() && condition.remedy().starts_with(text->remedy) &&
-         !absl::StrContains(condition.remedy(), '`');
 }
 
 // Returns a sentence after a space.
@@ -257,7 +248,8 @@ v1::MemberSetup SetupToTell(const Config& config) {
 void AddSteps(absl::Span<const v1::OverviewResponse> other_clusters,
               v1::OverviewResponse* overview) {
   for (v1::Condition& each : *overview->mutable_conditions()) {
-    if (!HasGeneralRemedy(each)) continue;
+    // Steps continue the general remedy, and would not fit one that has replaced it.
+    if (KindOfRemedy(each) != RemedyKind::kGeneral) continue;
     *each.mutable_remedy() += StepsFor(each, *overview, other_clusters);
   }
 }

@@ -11,6 +11,7 @@
 #include "server/health/condition_texts.h"
 #include "server/health/diagnosis.h"
 #include "server/health/precedence.h"
+#include "server/health/report_texts.h"
 
 namespace etcdd::server {
 namespace {
@@ -56,7 +57,8 @@ void SortConditions(v1::OverviewResponse* overview) {
   const auto place = [&](const v1::Condition* condition) {
     const auto member = std::ranges::find(members, condition->member_id(), &v1::MemberOverview::id);
     const bool is_of_learner = member != members.end() && member->is_learner();
-    return std::tuple(GravityOf(*condition, is_of_learner, lacks_leader), IsDeferred(*condition),
+    return std::tuple(GravityOf(*condition, is_of_learner, lacks_leader),
+                      KindOfRemedy(*condition) == RemedyKind::kDeferred,
                       std::ranges::find(texts, condition->name(), &ConditionText::name),
                       NameIn(*overview, condition->member_id()));
   };

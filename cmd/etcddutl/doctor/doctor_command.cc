@@ -22,6 +22,7 @@ namespace etcdd::utl {
 namespace {
 
 // Adds `flags` to each `command` in `text` that connects to the cluster and names no endpoint.
+// Members of all releases put the commands of their remedies between backticks.
 void CompleteCommands(const std::string& flags, std::string* text) {
   std::vector<std::string> parts = absl::StrSplit(*text, '`');
   for (size_t i = 1; i + 1 < parts.size(); i += 2) {

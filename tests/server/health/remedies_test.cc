@@ -16,7 +16,9 @@
 #include "server/health/condition_texts.h"
 #include "server/health/cut_off.h"
 #include "server/health/diagnosis.h"
+#include "server/health/precedence.h"
 #include "server/health/remedies.h"
+#include "server/health/report_texts.h"
 #include "server/health/summary.h"
 
 namespace etcdd::server {
@@ -188,6 +190,32 @@ TEST(RemediesTest, AChangedAddressReplacesTheFailoverOnlyIfAQuorumRuns) {
   EXPECT_TRUE(Says(RemedyOf(ReportOf(faults), "no_quorum"), {"`etcddutl failover "}));
   EXPECT_EQ(RemedyOf(ReportOf(faults, /*answering=*/{3}), "no_quorum"),
             "First follow the remedy of address_changed.");
+}
+
+TEST(RemediesTest, TheVotersDecideWhetherAChangedAddressComesFirstAndNotTheWords) {
+  v1::OverviewResponse report = ReportOf({{Kind::kNoQuorum, 0}, {Kind::kAddressChanged, 1}});
+  for (v1::Condition& each : *report.mutable_conditions()) each.set_remedy("Enough voters run");
+  DeferRemedies(&report);
+  EXPECT_EQ(RemedyOf(report, "no_quorum"), "Enough voters run");
+  for (v1::Condition& each : *report.mutable_conditions()) each.set_remedy("Other words");
+  DeferRemedies(&report, Voters::kEnoughRun);
+  EXPECT_EQ(RemedyOf(report, "no_quorum"), "First follow the remedy of address_changed.");
+}
+
+TEST(RemediesTest, TheWordsOfReleasedMembersAreUnderstood) {
+  v1::Condition condition;
+  condition.set_name("no_quorum");
+  condition.set_remedy(std::string(ConditionTexts()[static_cast<size_t>(Kind::kNoQuorum)].remedy));
+  EXPECT_EQ(KindOfRemedy(condition), RemedyKind::kGeneral);
+  *condition.mutable_remedy() += " Run `etcddutl doctor`.";
+  EXPECT_EQ(KindOfRemedy(condition), RemedyKind::kSpecific);
+  condition.set_remedy("Do not fail over to it. First follow the remedy of two_clusters.");
+  EXPECT_EQ(KindOfRemedy(condition), RemedyKind::kDeferred);
+
+  condition.set_detail("5 keys and their history take 1 MB; leases take the most");
+  EXPECT_FALSE(KeysTakeMostMemory(condition));
+  condition.set_detail("keys and their history take the most: delete unused keys and compact");
+  EXPECT_TRUE(KeysTakeMostMemory(condition));
 }
 
 TEST(RemediesTest, WhoGivesUpASideRestartsItsClients) {

@@ -15,6 +15,7 @@
 #include "server/daemon/tls.h"
 #include "server/http/response.h"
 #include "server/member/etcd_server.h"
+#include "server/membership/legacy_answers.h"
 #include "server/net/tls/tls_stream.h"
 #include "server/process/signals.h"
 
@@ -126,10 +127,7 @@ absl::Status DaemonHost::Listen(const Config& config) {
 void DaemonHost::RefuseWith(membership::Activity activity, std::string_view text) {
   activity_ = activity;
   starting_text_ = text;
-  // The ids and proofs between the first comma and the reason are for peers alone.
-  const size_t reason = std::min(text.find(": "), text.size());
-  std::string shown(text.substr(0, std::min(text.find(", "), reason)));
-  parts_.probes->Show(shown.append(text.substr(reason)));
+  parts_.probes->Show(membership::AnswerForClients(text));
 }
 
 void DaemonHost::Send(std::vector<std::string> urls, PeerRequest request, absl::Duration timeout,

@@ -8,6 +8,7 @@
 #include "server/base/log.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/probe_server.h"
+#include "server/membership/legacy_answers.h"
 #include "server/process/signals.h"
 
 namespace etcdd::server {
@@ -33,7 +34,7 @@ int SpaceWait::Wait(const absl::Status& failure) {
   ETCDD_LOG(kError, "this member waits for free disk space",
             {base::LogField(failure), {"retry-within", base::LogDuration(pause_)}});
   ProbeServer probes(&config_, &clock_);
-  probes.Show(absl::StrCat("this member waits for free disk space: ", failure.message()));
+  probes.Show(absl::StrCat(membership::kWaitsForDiskSpaceSentence, ": ", failure.message()));
   while (true) {
     if (const int signal = WaitForStop(kSpacePollInterval); signal != 0) return signal;
     ended_at_ = clock_.Monotonic();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstddef>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -51,7 +52,29 @@ EmptyMember ParseEmptyMemberSentence(std::string_view text) {
   return member.directory_id == 0 ? EmptyMember() : member;
 }
 
+std::string_view ActivityIn(std::string_view text) {
+  return text.substr(0, std::min(text.find(", "), text.find(": ")));
+}
+
 }  // namespace
+
+std::optional<std::string> ReasonInAnswer(std::string_view text) {
+  const size_t colon = text.find(": ");
+  if (colon == std::string_view::npos) return std::nullopt;
+  return std::string(text.substr(colon + 2));
+}
+
+std::string AnswerForClients(std::string_view text) {
+  const std::optional<std::string> reason = ReasonInAnswer(text);
+  return std::string(ActivityIn(text)) + (reason.has_value() ? ": " + *reason : "");
+}
+
+std::string AnswerToQuote(std::string_view text) {
+  constexpr std::string_view kSubject = "this member";
+  std::string activity(ActivityIn(text));
+  if (activity.starts_with(kSubject)) activity.replace(0, kSubject.size(), "it");
+  return activity;
+}
 
 std::string EmptyMemberSentence(const EmptyMember& member, const std::string& proof) {
   return absl::StrCat(kEmptySentence, base::LogId(member.directory_id), kProofWords, proof,

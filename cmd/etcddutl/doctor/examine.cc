@@ -21,6 +21,7 @@
 #include "server/health/condition_texts.h"
 #include "server/health/diagnosis.h"
 #include "server/health/summary.h"
+#include "server/membership/legacy_answers.h"
 
 namespace etcdd::utl {
 namespace {
@@ -138,9 +139,8 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
         absl::StrCat(options.endpoints.front(), ": ", absl::StripAsciiWhitespace(metrics.body)),
         &conditions);
     findings.note.clear();
-    // All releases say it in these words.
     findings.waits_for_disk_space =
-        metrics.body.starts_with("this member waits for free disk space");
+        metrics.body.starts_with(membership::kWaitsForDiskSpaceSentence);
   } else if (ValueOf(page, "etcd_server_has_leader") == 0) {
     AddCondition(kNoLeader, findings.member_id, "", &conditions);
   } else if (const char* const expired = ExpiredCertificate(refusal)) {
@@ -152,6 +152,15 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
   }
   server::Summarize(&overview);
   return findings;
+}
+
+// `error` is etcd's text in the answer to Status, such as "memberID:12 alarm:NOSPACE".
+etcdserverpb::AlarmMember AlarmIn(const std::string& error) {
+  etcdserverpb::AlarmMember alarm;
+  alarm.set_memberid(std::strtoull(error.c_str() + error.find(':') + 1, nullptr, /*base=*/10));
+  if (absl::StrContains(error, "alarm:NOSPACE")) alarm.set_alarm(etcdserverpb::NOSPACE);
+  if (absl::StrContains(error, "alarm:CORRUPT")) alarm.set_alarm(etcdserverpb::CORRUPT);
+  return alarm;
 }
 
 // Fills in `member` as if it had sent its vitals, and adds the alarms that it knows.
@@ -173,15 +182,8 @@ absl::Status AskOlderMember(const client::ClientOptions& options, const base::Cl
   vitals.set_size_bytes(static_cast<uint64_t>(status.dbsize()));
   if (member->id() == overview->header().member_id()) overview->set_leader(status.leader());
   if (status.leader() == 0) AddCondition(kNoLeader, member->id(), "", vitals.mutable_conditions());
-  // Such as "memberID:12 alarm:NOSPACE". The list of alarms would need a quorum.
-  for (const std::string& error : status.errors()) {
-    etcdserverpb::AlarmType type = etcdserverpb::NONE;
-    if (absl::StrContains(error, "alarm:NOSPACE")) type = etcdserverpb::NOSPACE;
-    if (absl::StrContains(error, "alarm:CORRUPT")) type = etcdserverpb::CORRUPT;
-    etcdserverpb::AlarmMember& alarm = *overview->add_alarms();
-    alarm.set_memberid(std::strtoull(error.c_str() + error.find(':') + 1, nullptr, /*base=*/10));
-    alarm.set_alarm(type);
-  }
+  // The list of alarms would need a quorum.
+  for (const std::string& error : status.errors()) *overview->add_alarms() = AlarmIn(error);
 
   ETCDD_ASSIGN_OR_RETURN(const server::PeerReply metrics, GetClientPage(options, "/metrics"));
   if (metrics.status != 200) {

@@ -38,7 +38,6 @@ constexpr absl::Duration kArchiveInterval = absl::Seconds(5);
 // A peer that dials may pause, or restart.
 constexpr absl::Duration kDialCountsFor = absl::Seconds(5);
 constexpr size_t kReasonBytesMax = 2000;
-constexpr char kThisMember[] = "this member";
 
 bool Lists(const Peer& peer, uint64_t id) { return peer.FindMember(id) != nullptr; }
 
@@ -282,13 +281,10 @@ class Joiner {
     }
   }
 
-  // The body is only quoted to the operator. A member that waits gives its reason after a colon. If
-  // members repeated each other's reasons, the texts would grow without end.
+  // The body is only quoted to the operator.
   void AssessRefusal(Peer* peer) const {
     const std::string text(absl::StripAsciiWhitespace(peer->text));
-    const size_t colon = text.find(": ");
-    peer->problem = text.substr(0, std::min(colon, text.find(", ")));
-    if (text.starts_with(kThisMember)) peer->problem.replace(0, sizeof(kThisMember) - 1, "it");
+    peer->problem = membership::AnswerToQuote(text);
     const membership::EmptyMember& empty = peer->identity.empty;
     if (peer->identity.activity != membership::Activity::kSeeksCluster || empty.directory_id == 0) {
       return;
@@ -301,7 +297,7 @@ class Joiner {
     }
     peer->empty_id = empty.directory_id;
     peer->consent = empty.consent;
-    if (colon != std::string::npos) peer->problem = text.substr(colon + 2);
+    peer->problem = membership::ReasonInAnswer(text).value_or(peer->problem);
   }
 
   bool HasOwnUrls(const Member& member) {

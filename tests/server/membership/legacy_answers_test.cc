@@ -46,5 +46,14 @@ TEST(LegacyAnswersTest, ATypedAnswerOverrulesItsSentence) {
   EXPECT_EQ(Translated("this member is empty, id d1, proof 1, attempt 7: why", typed), typed);
 }
 
+TEST(LegacyAnswersTest, ClientsGetNoProofsAndPeersQuoteNoReasons) {
+  const std::string text = "this member is empty, id d1, proof 01, attempt 2: m1: down, m2: down";
+  EXPECT_EQ(AnswerForClients(text), "this member is empty: m1: down, m2: down");
+  EXPECT_EQ(AnswerToQuote(text), "it is empty");
+  EXPECT_EQ(ReasonInAnswer(text), "m1: down, m2: down");
+  EXPECT_EQ(AnswerForClients("this member waits: a, b"), "this member waits: a, b");
+  EXPECT_EQ(AnswerToQuote("not found"), "not found");
+}
+
 }  // namespace
 }  // namespace etcdd::membership

@@ -161,7 +161,7 @@ class KeyReader {
         Warn(name, absl::StrCat("has no effect: the file also sets its successor, \"",
                                 std::string(row->name), "\". Remove it"));
       } else {
-        file_->warnings.push_back(OldFlagWarning(*old, name, text));
+        file_->warnings.push_back({OldFlagWarning(*old, name, text)});
       }
       if (row != nullptr) WarnOfNanoseconds(name, *row, text);
     }
@@ -176,22 +176,24 @@ class KeyReader {
     }
     for (const auto& [key, value] : unknown_) WarnOfUnknown(key, *value);
     if (later_document.kind != YamlValue::Kind::kNull) {
-      file_->warnings.emplace_back(
-          "config file: only its first YAML document has an effect. Remove each \"---\" or "
-          "\"...\" between the keys");
+      file_->warnings.push_back(
+          {"config file: only its first YAML document has an effect. Remove each \"---\" or "
+           "\"...\" between the keys"});
       WarnOfLater(later_document, "");
     }
     if (ignored_keys_ > kIgnoredKeysMax) {
-      file_->warnings.emplace_back("config file: more keys have no effect");
+      file_->warnings.push_back({"config file: more keys have no effect"});
     }
   }
 
  private:
   bool MayWarn() { return ++ignored_keys_ <= kIgnoredKeysMax; }
 
-  void Warn(const std::string& key, const std::string& text) {
+  void Warn(const std::string& key, const std::string& text, const std::string& open_port = "") {
+    const std::string shown = key.substr(0, kShownKeyBytesMax);
     file_->warnings.push_back(
-        absl::StrCat("config file: the key \"", key.substr(0, kShownKeyBytesMax), "\" ", text));
+        {absl::StrCat("config file: the key \"", shown, "\" ", text, open_port),
+         /*leaves_port_open=*/!open_port.empty()});
   }
 
   void WarnOfUnknown(const std::string& key, const YamlValue& value) {
@@ -200,8 +202,8 @@ class KeyReader {
     const bool is_flag = FindFlag(key) != nullptr;
     const std::optional<RightKey> right = NearestKey(key, right_keys_);
     if (right.has_value() && (!is_flag || right->flag == key)) {
-      Warn(key, absl::StrCat("has no effect. ", KeyAdvice(key, right->key),
-                             OpenPort(right->flag, value)));
+      Warn(key, absl::StrCat("has no effect. ", KeyAdvice(key, right->key)),
+           OpenPort(right->flag, value));
     } else {
       Warn(key, "has no effect. Remove it");
     }
@@ -218,8 +220,8 @@ class KeyReader {
         WarnOfLater(value, key + ".");
       } else if (MayWarn()) {
         const FlagRow* const row = FlagOfKey(key);
-        Warn(key, absl::StrCat("has no effect. Move it into the first document.",
-                               row == nullptr ? "" : OpenPort(row->name, value)));
+        Warn(key, "has no effect. Move it into the first document.",
+             row == nullptr ? "" : OpenPort(row->name, value));
       }
     }
   }
@@ -233,7 +235,7 @@ class KeyReader {
                                    : flag == authority && !value.text.empty();
     if (!asks || file_->values.Bool(auth) || !file_->values.Text(authority).empty()) return "";
     return absl::StrCat(" Until then the ", peer.empty() ? "client" : "peer",
-                        " ", std::string(kPortStaysOpen));
+                        " port stays open to anyone without a certificate");
   }
 
   // etcd reads a number as nanoseconds, so it is no error; nobody means less than a millisecond.

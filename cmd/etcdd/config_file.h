@@ -20,15 +20,17 @@
 namespace etcdd::cmd {
 
 inline constexpr size_t kConfigFileBytesMax = 16 << 20;
-// The end of each warning that is logged whatever the log level is.
-inline constexpr std::string_view kPortStaysOpen =
-    "port stays open to anyone without a certificate";
+
+struct ConfigFileWarning {
+  std::string text;
+  bool leaves_port_open = false;  // the key was meant to ask for certificates
+};
 
 struct ConfigFile {
   FlagValues values;
   // client-transport-security.allowed-cn, for which there is no flag.
   std::vector<std::string> client_allowed_cns;
-  std::vector<std::string> warnings;
+  std::vector<ConfigFileWarning> warnings;
 };
 
 // `text` is the file's content. Unknown and repeated keys and later documents are ignored, as etcd

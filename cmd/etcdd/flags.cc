@@ -357,8 +357,9 @@ void Conclude(const std::vector<std::string>& arguments,
     if (read.ok()) {
       values = std::move(read->values);
       client_allowed_cns = std::move(read->client_allowed_cns);
-      for (const std::string& warning : read->warnings) {
-        parsed->notices.push_back({base::LogLevel::kWarn, warning, {}});
+      for (const ConfigFileWarning& warning : read->warnings) {
+        parsed->notices.push_back({base::LogLevel::kWarn, warning.text, {}});
+        parsed->notices.back().ignores_log_level = warning.leaves_port_open;
       }
     }
     parsed->notices.push_back(
@@ -457,7 +458,7 @@ bool Report(const ParsedFlags& parsed) {
   std::fputs(text.c_str() + usage, stderr);
   for (const Notice& notice : parsed.notices) {
     ETCDD_CHECK(notice.fields.size() <= 1);
-    if (notice.message.ends_with(kPortStaysOpen)) base::SetLogLevel(notice.level);
+    if (notice.ignores_log_level) base::SetLogLevel(notice.level);
     if (notice.fields.empty()) {
       base::Log(notice.level, "", __FILE__, __LINE__, notice.message);
     } else {

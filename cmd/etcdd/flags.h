@@ -24,6 +24,7 @@ struct Notice {
   std::string message;
   std::vector<base::LogField> fields;  // at most one
   bool is_unknown_variable = false;
+  bool ignores_log_level = false;
 };
 
 struct ParsedFlags {

@@ -20,7 +20,10 @@ using ::testing::Not;
 Words WarningsOf(const std::string& text) {
   const absl::StatusOr<ConfigFile> file = ParseConfigFile(text);
   EXPECT_TRUE(file.ok()) << file.status();
-  return file.ok() ? file->warnings : Words();
+  Words texts;
+  if (!file.ok()) return texts;
+  for (const ConfigFileWarning& warning : file->warnings) texts.push_back(warning.text);
+  return texts;
 }
 
 std::string RefusalOf(const std::string& text) {
@@ -191,6 +194,15 @@ TEST(Advice, ATabIsNamedWithItsLine) {
   for (const char* text : {"x: |\n  a\n  \tb\ny: [", "a: b: c\nname: a\nx: |\n  a\n  \tb\n"}) {
     EXPECT_THAT(RefusalOf(text), AllOf(HasSubstr("line"), Not(HasSubstr("a tab")))) << text;
   }
+}
+
+TEST(Advice, OnlyAKeyForCertificatesLeavesThePortOpen) {
+  const absl::StatusOr<ConfigFile> open = ParseConfigFile("client-cert-auth: true\n");
+  ASSERT_TRUE(open.ok());
+  EXPECT_TRUE(open->warnings.at(0).leaves_port_open);
+  const absl::StatusOr<ConfigFile> other = ParseConfigFile("no-such-key: true\n");
+  ASSERT_TRUE(other.ok());
+  EXPECT_FALSE(other->warnings.at(0).leaves_port_open);
 }
 
 }  // namespace

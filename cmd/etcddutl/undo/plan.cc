@@ -113,7 +113,7 @@ absl::Status Plan::Add(const Difference& difference) {
     return FileError();
   }
   ++counts_[static_cast<size_t>(difference.action)];
-  if (difference.why_skipped == kLeaseIsGone) ++gone_leases_;
+  if (difference.action == Action::kSkip && difference.gone_lease != 0) ++gone_leases_;
   return absl::OkStatus();
 }
 

@@ -1,6 +1,6 @@
 etcdd_library(NAME etcdd_audit_file
-  SOURCES chain.cc event.cc queue.cc verify.cc writer.cc
-  HEADERS chain.h event.h queue.h verify.h writer.h
+  SOURCES chain.cc error_kind.cc event.cc queue.cc verify.cc writer.cc
+  HEADERS chain.h error_kind.h event.h queue.h verify.h writer.h
   DEPENDS etcdd_base
   PRIVATE_DEPENDS OpenSSL::Crypto)
 

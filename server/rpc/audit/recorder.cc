@@ -4,19 +4,16 @@
 #include <functional>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/apply/auth_requests.h"
-#include "server/base/abseil.h"
-#include "server/base/api_error.h"
 #include "server/rpc/audit/details.h"
+#include "server/rpc/audit/error_kind.h"
 #include "server/rpc/caller.h"
 
 namespace etcdd::audit {
 namespace {
 
 using apply::RequestKind;
-using base::ErrorId;
 using rpc::KeyAct;
 
 // What a waiting call holds beside its request.
@@ -27,30 +24,17 @@ const rpc::Method& MethodOf(const rpc::CallContext& call) {
   return *call.admission().route->method;
 }
 
-// By its text: locks and elections change the code.
-bool HasText(const absl::Status& status, ErrorId id) {
-  return absl::StartsWith(status.message(), Abseil(base::ApiErrorText(id)));
-}
-
-bool IsRefusal(const absl::Status& status) {
-  for (const ErrorId id :
-       {ErrorId::kPermissionDenied, ErrorId::kInvalidAuthToken, ErrorId::kUserEmpty,
-        ErrorId::kAuthFailed, ErrorId::kNoPasswordUser, ErrorId::kAuthOldRevision}) {
-    if (HasText(status, id)) return true;
-  }
-  return false;
-}
-
 Outcome OutcomeOf(const absl::Status& status) {
   if (status.ok()) return Outcome::kOk;
-  return IsRefusal(status) ? Outcome::kRefused : Outcome::kFailed;
+  return KindOfError(status) == ErrorKind::kRefusal ? Outcome::kRefused : Outcome::kFailed;
 }
 
 // A certificate may name no user. Root gets the same error when it asks about a missing one.
 Outcome OutcomeOf(const absl::Status& status, const rpc::CallContext& call,
                   const auth::AuthStore& users) {
-  const bool is_stranger = HasText(status, ErrorId::kUserNotFound) &&
-                           HasText(users.CheckAdmin(call.admission().who), ErrorId::kUserNotFound);
+  const bool is_stranger =
+      KindOfError(status) == ErrorKind::kUserNotFound &&
+      KindOfError(users.CheckAdmin(call.admission().who)) == ErrorKind::kUserNotFound;
   return is_stranger ? Outcome::kRefused : OutcomeOf(status);
 }
 
@@ -58,7 +42,7 @@ Outcome OutcomeOf(const absl::Status& status, const rpc::CallContext& call,
 bool LeavesDoubt(const rpc::CallContext& call, const absl::Status& status) {
   const rpc::Effect effect = call.admission().effect;
   return (effect == rpc::Effect::kWrite || effect == rpc::Effect::kChange) &&
-         (HasText(status, ErrorId::kTimeout) || HasText(status, ErrorId::kStopped));
+         KindOfError(status) == ErrorKind::kNoResult;
 }
 
 // The last field with this number.

@@ -1,7 +1,7 @@
 #include "proto/parse_request.h"
 
-#include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include <google/protobuf/descriptor.h>
@@ -9,6 +9,7 @@
 #include <google/protobuf/wire_format_lite.h>
 
 #include "proto/parse.h"
+#include "server/base/wire_fields.h"
 
 namespace etcdd::proto {
 namespace {
@@ -17,8 +18,7 @@ using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
 using Wire = google::protobuf::internal::WireFormatLite;
 
-// The limits of the library, which cuts a tag to 32 bits.
-constexpr size_t kNumberBytesMax = 10;
+// The limit of the library, which cuts a tag to 32 bits.
 constexpr size_t kTagOrLengthBytesMax = 5;
 
 struct RawField {
@@ -27,50 +27,25 @@ struct RawField {
   std::string_view content;  // of a field with a length
 };
 
-// Returns the number of its bytes, or 0 if it is malformed.
-size_t TakeNumber(std::string_view* in, size_t bytes_max, uint64_t* number) {
-  *number = 0;
-  for (size_t i = 0; i < std::min(in->size(), bytes_max); ++i) {
-    const auto byte = static_cast<uint8_t>((*in)[i]);
-    *number |= uint64_t{byte & 0x7fU} << (7 * i);
-    if (byte >= 0x80) continue;
-    in->remove_prefix(i + 1);
-    return i + 1;
-  }
-  return 0;
-}
-
-bool Skip(std::string_view* in, uint64_t bytes) {
-  if (bytes > in->size()) return false;
-  in->remove_prefix(bytes);
-  return true;
-}
-
 // False: the library refuses it. The end of a group counts as a field.
 bool TakeRawField(std::string_view* in, int levels_left, RawField* field) {
-  uint64_t number = 0;
-  if (TakeNumber(in, kTagOrLengthBytesMax, &number) == 0) return false;
-  field->tag = static_cast<uint32_t>(number);
-  if (Wire::GetTagFieldNumber(field->tag) == 0) return false;
-  switch (Wire::GetTagWireType(field->tag)) {
-    case Wire::WIRETYPE_VARINT:
-      return TakeNumber(in, kNumberBytesMax, &number) > 0;
-    case Wire::WIRETYPE_FIXED64:
-      return Skip(in, sizeof(uint64_t));
-    case Wire::WIRETYPE_FIXED32:
-      return Skip(in, sizeof(uint32_t));
-    case Wire::WIRETYPE_LENGTH_DELIMITED:
-      field->length_bytes = TakeNumber(in, kTagOrLengthBytesMax, &number);
-      field->content = in->substr(0, number);
-      return field->length_bytes > 0 && Skip(in, number);
-    case Wire::WIRETYPE_START_GROUP:
-      for (RawField inner; levels_left > 0 && TakeRawField(in, levels_left - 1, &inner);) {
-        if (Wire::GetTagWireType(inner.tag) != Wire::WIRETYPE_END_GROUP) continue;
-        return Wire::GetTagFieldNumber(inner.tag) == Wire::GetTagFieldNumber(field->tag);
-      }
-      return false;
-    case Wire::WIRETYPE_END_GROUP:
-      return true;
+  const size_t size = in->size();
+  const std::optional<uint64_t> tag = base::TakeVarint(in);
+  const size_t after_tag = in->size();
+  if (!tag || size - after_tag > kTagOrLengthBytesMax) return false;
+  field->tag = static_cast<uint32_t>(*tag);
+  base::Field taken;
+  if (!base::TakeFieldAfterTag(field->tag, in, &taken) || taken.number == 0) return false;
+  if (taken.is_bytes()) {
+    field->length_bytes = after_tag - in->size() - taken.content.size();
+    field->content = taken.content;
+    return field->length_bytes <= kTagOrLengthBytesMax;
+  }
+  if (taken.type() != base::WireType::kStartGroup) return true;
+  // Not SkipGroup: the library's limits hold for each field inside, too.
+  for (RawField inner; levels_left > 0 && TakeRawField(in, levels_left - 1, &inner);) {
+    if (Wire::GetTagWireType(inner.tag) != Wire::WIRETYPE_END_GROUP) continue;
+    return inner.tag >> 3 == taken.number;
   }
   return false;
 }

@@ -20,7 +20,7 @@ _MEMBER = _CORE + [
 # starts with counts.
 OURS = {
     "server/base/": [],
-    "proto/": [],
+    "proto/": ["server/base/wire_fields.h"],
     "raft/": _FLOOR,
     "wal/": _FLOOR,
     "snap/": _FLOOR,

@@ -4,7 +4,6 @@ write. Choose tests with -k; RELEASES says how many run at once."""
 
 import itertools
 import os
-import re
 import shutil
 
 import yaml
@@ -17,6 +16,7 @@ import image
 import pods
 import release_case
 import released
+from archived import await_archived, listed_by
 from helm import setting
 from release_case import MANUAL, ReleaseTest
 
@@ -168,15 +168,12 @@ class RollbackTest(ReleaseTest):
 
 
 class FaultsTest(ReleaseTest):
-    def archived_revision(self):
-        listed = image.run(backup_case.utl_binary(), "backup", "list",
-                           f"file://{self.volume('archive')}/etcd")
-        return max(map(int, re.findall(r"to revision (\d+)", listed)), default=0)
-
     def lose_everything_and_restore(self):
         with self.step("lose everything and restore"):
             safe = self.writer.acknowledged()[-1].revision
-            pods.until("the archive has the writes", lambda: self.archived_revision() >= safe)
+            listed = listed_by(image.run, backup_case.utl_binary(), "backup", "list",
+                               f"file://{self.volume('archive')}/etcd")
+            await_archived(listed, safe, seconds=pods.PATIENCE_SECONDS, pause_seconds=0.2)
             self.delete_pods(self.pods, lose_volumes=True)
             self.writer.stop()
             pods.until("the members say that they wait for a restore", lambda: [

@@ -18,6 +18,7 @@ import uuid
 
 import image
 import member
+import polling
 
 # A container with another field would not run as Kubernetes runs it.
 _KNOWN = {"name", "image", "imagePullPolicy", "workingDir", "command", "args", "env", "envFrom",
@@ -30,11 +31,7 @@ _NOT_CREATED = 125  # the exit code of `docker run`, for example without the ima
 
 
 def until(what, condition, seconds=PATIENCE_SECONDS):
-    over = member.deadline(seconds)
-    while not (value := condition()):
-        assert not over(), f"not within {seconds} s: {what}"
-        time.sleep(0.2)
-    return value
+    return polling.until(what, condition, seconds, pause_seconds=0.2)
 
 
 def data_of(each):

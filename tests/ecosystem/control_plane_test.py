@@ -8,6 +8,7 @@ import time
 import ground
 
 import kube
+import polling
 import restore_case
 
 SHOP = "/api/v1/namespaces/shop"
@@ -40,10 +41,8 @@ class ControlPlaneTest(restore_case.RestoreTest):
         self.await_status(f"{SHOP}/configmaps/kube-root-ca.crt", 200)
 
     def await_status(self, path, status):
-        over = time.monotonic() + 300
-        while (last := self.plane.request("GET", path))[0] != status:
-            self.assertLess(time.monotonic(), over, f"{path}: {last}")
-            time.sleep(0.1)
+        polling.until(f"status {status} of {path}", lambda: self.plane.request("GET", path), 300,
+                      holds=lambda reply: reply[0] == status, pause_seconds=0.1)
 
     def create(self, path, name, metadata=None, **fields):
         return self.plane.call("POST", path, {"metadata": {"name": name, **(metadata or {})},

@@ -10,6 +10,7 @@ import ground
 
 import certificates
 import etcdctl
+import polling
 import postgres
 from case import ProcessesTest
 
@@ -33,16 +34,10 @@ class PatroniTest(ProcessesTest):
 
     def until_true(self, what, condition):
         """Waits for it; a failure shows the end of both logs."""
-        end = time.monotonic() + postgres.PATIENCE_SECONDS
-        while time.monotonic() < end:
-            try:
-                if condition():
-                    return
-            except psycopg2.Error:
-                pass
-            time.sleep(0.1)
-        logs = "\n\n".join(f"{node.name}:\n{node.log()[-3000:]}" for node in self.pair)
-        self.fail(f"not within {postgres.PATIENCE_SECONDS} s: {what}\n{logs}")
+        def with_logs():
+            return what + "".join(f"\n\n{node.name}:\n{node.log()[-3000:]}" for node in self.pair)
+        polling.until(with_logs, condition, postgres.PATIENCE_SECONDS, pause_seconds=0.1,
+                      ignored=psycopg2.Error)
 
     def wait_for(self, node, role):
         self.until_true(f"{node.name} is {role}", lambda: node.role() == role)

@@ -1,6 +1,5 @@
 """Three members in a network of their own. The first is the victim of the accident."""
 
-import contextlib
 import os
 import subprocess
 import time
@@ -11,6 +10,7 @@ import grpc
 import api
 import member
 import netns
+import polling
 from journal import WATCHED_PREFIX
 
 
@@ -25,14 +25,7 @@ def require(condition, what):
 
 def eventually(condition, seconds):
     """The first true value of condition(), or None. A failed request counts as false."""
-    over = member.deadline(seconds)
-    while True:
-        with contextlib.suppress(grpc.RpcError):
-            if value := condition():
-                return value
-        if over():
-            return None
-        time.sleep(0.2)
+    return polling.result_or_none(condition, seconds, pause_seconds=0.2, ignored=grpc.RpcError)
 
 
 def until(what, condition, seconds=member.PATIENCE_SECONDS):

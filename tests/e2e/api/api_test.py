@@ -8,7 +8,7 @@ import grpc
 
 import api
 import case
-import member
+import polling
 
 FAILED = grpc.StatusCode.FAILED_PRECONDITION
 
@@ -210,20 +210,14 @@ class DowngradeTest(case.MemberTest):
         self.assertEqual(downgrade(client, self.ENABLE, "3.6"), "3.7")
         told = client.status().downgradeInfo
         self.assertEqual((told.enabled, told.targetVersion), (True, "3.6.0"))
-        self.until(lambda: client.status().storageVersion == "3.6.0")
+        polling.until("the storage version", lambda: client.status().storageVersion == "3.6.0")
         self.assert_code(FAILED, "cluster has a downgrade job in progress",
                          downgrade, client, self.ENABLE, "3.5")
 
         self.assertEqual(downgrade(client, self.CANCEL), "3.6")
         self.assertFalse(client.status().downgradeInfo.enabled)
-        self.until(lambda: client.status().storageVersion == "3.7.0")
+        polling.until("the storage version", lambda: client.status().storageVersion == "3.7.0")
         self.assertEqual(downgrade(client, self.CANCEL), "3.7")  # also when there is none
-
-    def until(self, holds):
-        over = member.deadline()
-        while not holds():
-            self.assertFalse(over(), "waited in vain")
-            time.sleep(0.05)
 
 
 if __name__ == "__main__":

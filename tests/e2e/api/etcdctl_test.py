@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import api
 import member
+import polling
 from etcdctl import Etcdctl
 from case import MemberTest
 
@@ -327,16 +328,12 @@ class EtcdctlTest(MemberTest):
             self.ctl.run("put", f"m{i}", str(i))
         mirror = self.ctl.begin("make-mirror", target.endpoint)
         client, copy = self.client(self.m), self.client(target)
-        self.wait_until(lambda: copy.get(b"m", range_end=b"n").count == 20)
+        polling.until("the copies", lambda: copy.get(b"m", range_end=b"n").count == 20)
         client.put(b"m20", b"20")
         client.delete(b"m0")
-        self.wait_until(lambda: copy.value(b"m20") == b"20" and copy.value(b"m0") is None)
+        polling.until("the changes",
+                      lambda: copy.value(b"m20") == b"20" and copy.value(b"m0") is None)
         mirror.end()
-
-    def wait_until(self, holds):
-        deadline = member.deadline()
-        while not holds():
-            self.assertFalse(deadline(), "waited in vain")
 
 
 if __name__ == "__main__":

@@ -9,7 +9,6 @@ import shutil
 import socket
 import subprocess
 import tempfile
-import time
 import unittest
 import urllib.parse
 import urllib.request
@@ -21,6 +20,7 @@ import api
 import certificates
 import curl
 import member
+import polling
 from case import MemberTest
 
 
@@ -302,18 +302,14 @@ class FrontDoorTest(MemberTest):
                  f"--storage.tsdb.path={m.member.scratch}/prometheus"], stdout=log, stderr=log)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
-        over = member.deadline()
-        found = []
-        while not found:
-            self.assertFalse(over(), "nothing scraped")
-            time.sleep(0.1)
-            query = urllib.parse.quote('etcd_server_has_leader{job="etcdd"}')
-            try:
-                with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/query?query={query}",
-                                            timeout=20) as reply:
-                    found = json.load(reply)["data"]["result"]
-            except (OSError, socket.timeout):
-                pass  # it is starting
+        query = urllib.parse.quote('etcd_server_has_leader{job="etcdd"}')
+
+        def scraped():
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/query?query={query}",
+                                        timeout=20) as reply:
+                return json.load(reply)["data"]["result"]
+        # Prometheus refuses requests while it starts.
+        found = polling.until("a scrape", scraped, pause_seconds=0.1, ignored=OSError)
         self.assertEqual(found[0]["value"][1], "1")
 
     @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed")

@@ -9,6 +9,7 @@ import grpc
 
 import api
 import member
+import polling
 from case import MemberTest
 
 _PATIENCE = member.PATIENCE_SECONDS
@@ -79,9 +80,9 @@ class Script:
 
     def until_keys(self, prefix, count):
         """Waits until so many keys begin with this."""
-        late = member.deadline()
-        while len(self.client.get(prefix, range_end=api.prefix_end(prefix)).kvs) != count:
-            assert not late(), f"never {count} keys under {prefix}"
+        polling.until(f"{count} keys under {prefix}",
+                      lambda: len(self.client.get(prefix, range_end=api.prefix_end(prefix)).kvs),
+                      holds=lambda found: found == count, pause_seconds=0.001)
 
     def begin(self, method, request, prefix, count):
         """Starts a call that waits in a queue; returns once the queue is so long."""

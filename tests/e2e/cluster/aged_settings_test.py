@@ -9,7 +9,7 @@ import unittest
 import api
 import certificates
 import member
-from archive_case import backup_metric
+from archived import await_archived, restorable_by
 from auto_case import TOKEN, AutoCase, file_of, launch, side_by_side, url_of, wipe
 from doctor_case import names, utl
 
@@ -20,7 +20,7 @@ class RestoreTest(AutoCase):
     def archiving(self, size, **options):
         self.url = f"file://{self.other_disk()}/archive"
         members = self.found(self.planned(size, "--backup-url", self.url, **options))
-        self.await_archived(members)  # so only the log has later changes of members
+        self.put_and_archive(members)  # so only the log has later changes of members
         return members
 
     def move(self, m):
@@ -35,14 +35,12 @@ class RestoreTest(AutoCase):
                    "--initial-cluster", self.shop.initial_cluster()]
         m.start()
 
-    def await_archived(self, members):
+    def put_and_archive(self, members):
         revision = self.ask(members[0], lambda client: client.put(b"k", b"v")).header.revision
-        self.eventually("the writes in the archive", lambda: any(
-            backup_metric(m, "revision") >= revision
-            and backup_metric(m, "restorable_from_timestamp_seconds") for m in members))
+        await_archived(restorable_by(*members), revision)
 
     def lose_all(self, members):
-        self.await_archived(members)
+        self.put_and_archive(members)
         wipe(*members)
 
     def restore(self, m, *flags, is_refused=False):

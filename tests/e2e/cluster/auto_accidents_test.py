@@ -10,7 +10,7 @@ import unittest
 import grpc
 
 import api
-from archive_case import backup_metric
+from archived import await_archived, restorable_by
 from auto_case import (AUTO, TOKEN, AutoCase, give_secret, kill, launch, page, side_by_side,
                        url_of, wipe)
 from directories import digest
@@ -36,12 +36,6 @@ class AccidentCase(AutoCase):
         for m in members:
             m.args += ["--backup-url", f"file://{folder}"]
         return folder
-
-    def await_archived(self, members):
-        revision = self.revision(members[0])
-        self.eventually("the writes in the archive", lambda: any(
-            backup_metric(m, "revision") >= revision
-            and backup_metric(m, "restorable_from_timestamp_seconds") for m in members))
 
 
 class LeftoverTest(AccidentCase):
@@ -166,7 +160,8 @@ class LeftoverTest(AccidentCase):
     def test_a_restore_waits_for_its_archive(self):
         m, = members = self.planned(1)
         folder = self.with_archive(members)
-        self.await_archived(self.found(members))
+        self.found(members)
+        await_archived(restorable_by(*members), self.revision(members[0]))
         wipe(m)
         os.rename(folder, folder + ".away")
         m.args.append("--backup-restore-if-empty")
@@ -230,7 +225,7 @@ class ForcingTest(AccidentCase):
         had = self.revision(m)
         m.terminate()
         self.ask(lost[0], lambda client: client.put(b"lost", b"write"))
-        self.await_archived(lost)
+        await_archived(restorable_by(*lost), self.revision(lost[0]))
         wipe(*lost)
         m.args += FORCE
         launch(*members)
@@ -249,7 +244,8 @@ class ForcingTest(AccidentCase):
     def test_an_archive_that_was_away_gets_the_bump(self):
         m, = members = self.planned(1, state="new")
         folder = self.with_archive(members)
-        self.await_archived(self.found(members))
+        self.found(members)
+        await_archived(restorable_by(*members), self.revision(members[0]))
         m.kill()
         usual = m.args
         m.args = [*usual, *FORCE, "--backup-url="]

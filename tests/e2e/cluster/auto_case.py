@@ -5,13 +5,13 @@ import os
 import pathlib
 import shutil
 import ssl
-import time
 import urllib.parse
 
 import grpc
 
 import api
 import member
+import polling
 from doctor_case import DoctorCase, SideBySide, names
 from repair_case import TICKS
 
@@ -114,18 +114,11 @@ class AutoCase(DoctorCase):
 
     def eventually(self, what, holds):
         """The first true value. Errors of requests count as false. A failure shows the logs."""
-        over = member.deadline()
-        failure = ""
-        while not over():
-            try:
-                if value := holds():
-                    return value
-            except grpc.RpcError as error:
-                failure = error.details()
-            time.sleep(_POLL_SECONDS)
-        members = self.shop.members if hasattr(self, "shop") else []
-        return self.fail(f"waited in vain for {what} {failure}" + "".join(
-            f"\n--- {m.name}\n{m.log_text()[-2500:]}" for m in members if m.process))
+        def with_logs():
+            members = self.shop.members if hasattr(self, "shop") else []
+            return what + "".join(f"\n--- {m.name}\n{m.log_text()[-2500:]}"
+                                  for m in members if m.process)
+        return polling.until(with_logs, holds, pause_seconds=_POLL_SECONDS, ignored=grpc.RpcError)
 
     def ask(self, m, request):
         """Repeats request(client) until it succeeds. A new connection has no backoff to sit out."""

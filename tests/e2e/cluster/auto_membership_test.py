@@ -9,7 +9,7 @@ import grpc
 import api
 import certificates
 import released
-from archive_case import backup_metric
+from archived import await_archived, restorable_by
 from auto_case import (AUTO, REMOVED, SILENT, AutoCase, kill, launch, page, side_by_side, url_of,
                        wipe, with_metrics_url)
 from doctor_case import names, utl
@@ -80,9 +80,7 @@ class FormingTest(AutoCase):
             m.args += ["--backup-url", f"file://{members[0].scratch}/archive"]
         self.found(members)
         revision = self.ask(members[0], lambda client: client.get(b"k")).header.revision
-        self.eventually("the write in the archive", lambda: any(
-            backup_metric(m, "revision") >= revision
-            and backup_metric(m, "restorable_from_timestamp_seconds") for m in members))
+        await_archived(restorable_by(*members), revision)
         wipe(*members)
         launch(*members)
         for m in members:

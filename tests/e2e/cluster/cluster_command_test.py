@@ -7,6 +7,7 @@ import re
 import subprocess
 import unittest
 
+import polling
 import relay
 import released
 import s3_mock
@@ -365,13 +366,13 @@ class ClusterCommandTest(cluster_case.ClusterCase):
                               "touch /run/installs; until [ -e /run/go ]; do sleep 0.1; done")
         desk.do(f"tar -cf other.deb -T /dev/null && {NEW_SETTING}")
         log = desk.start(APPLY + " --package other.deb")
-        machine.until("apt-get", lambda: any(m.path("/run/installs").exists()
+        polling.until("apt-get", lambda: any(m.path("/run/installs").exists()
                                              for m in self.members))
         other, _, installs = sorted(self.members, key=lambda m: m.path("/run/installs").exists())
         other.do("systemctl stop etcdd")
         before = self.processes()
         installs.do("touch /run/go")
-        machine.until("the end", lambda: "ended with" in log.read_text()
+        polling.until("the end", lambda: "ended with" in log.read_text()
                       or self.processes() != before)
         self.assertIn(f"the quorum needs {installs.name}", log.read_text())
         self.assertEqual(self.processes(), before)

@@ -7,6 +7,8 @@ import re
 import signal
 import unittest
 
+import polling
+from archived import await_archived, listed_on
 from manual import cluster_case, machine
 
 APPLY = cluster_case.APPLY
@@ -24,7 +26,7 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         """Returns the command's process ID and output, once it waits for systemctl on `m`."""
         m.do(f"rm -f /run/held && touch /run/hold-{verb}")
         log = self.desk.start(f"sh -c 'echo $$ >pid; exec {command}'")
-        machine.until(verb, lambda: m.path("/run/held").exists() or "ended" in log.read_text())
+        polling.until(verb, lambda: m.path("/run/held").exists() or "ended" in log.read_text())
         self.assertNotIn("ended with", log.read_text())
         return int(self.desk.path("pid").read_text()), log
 
@@ -36,8 +38,8 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
     def test_the_latest_state_after_interruptions(self):
         self.mount_share()
         desk, m1, m2, _ = self.create(options="--backup-url file:///mnt/backups/etcd")
-        archive = "etcddutl backup list --env-file /etc/default/etcdd | grep 'to revision {} '"
-        m1.insist(archive.format(2))
+        archive = listed_on(m1, "--env-file /etc/default/etcdd")
+        await_archived(archive, 2, exactly=True)
         before = self.processes()
         self.assertIn("nothing was changed", desk.do(RESTORE + " --dry-run"))
         self.assertEqual(self.processes(), before)
@@ -58,7 +60,7 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.fails(ABORT, "Put the old data back on m1, m3")
         m1.do("rm /run/fails")
         desk.insist("ETCDCTL_ENDPOINTS=10.0.0.2:2379 etcdctl put greeting later")
-        m1.insist(archive.format(3))
+        await_archived(archive, 3, exactly=True)
 
         # The next one chooses anew. Two members serve its state before the third starts.
         m1.write("/run/fails", "enable*")
@@ -139,7 +141,7 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         # A long build ends with the lock, when its workstation falls silent.
         m1.do("touch /run/hangs")
         self.desk.start(f"sh -c 'echo $$ >pid; exec {RESTORE} s.db --timeout 40s'")
-        machine.until("the build", lambda: not m1.path("/run/hangs").exists())
+        polling.until("the build", lambda: not m1.path("/run/hangs").exists())
         silent = int(self.desk.path("pid").read_text())
         os.kill(silent, signal.SIGSTOP)
         self.assertIn("No restore is under way", self.desk.do(ABORT))

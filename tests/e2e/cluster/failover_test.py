@@ -18,7 +18,7 @@ import unittest
 
 import faulty_disk
 import released
-from archive_case import backup_metric
+from archived import await_archived, restorable_by
 from auto_case import AutoCase, file_of, kill, launch, page, side_by_side, wipe
 from directories import digest
 from doctor_case import utl
@@ -48,11 +48,6 @@ class FailoverCase(AutoCase):
         revision = self.ask(voter, lambda client: client.put(b"k", b"v")).header.revision
         self.eventually("the write", lambda: all(self.revision(m) == revision for m in standbys))
         return revision
-
-    def await_archived(self, leader, revision):
-        self.eventually(f"a base backup, and revision {revision} in the archive", lambda: (
-            backup_metric(leader, "revision") >= revision
-            and backup_metric(leader, "restorable_from_timestamp_seconds")))
 
     def fail_over(self, m, *flags, code=0):
         done = utl("failover", *flags, "--", *m.command()[1:])
@@ -89,7 +84,7 @@ class CommandTest(FailoverCase):
         self.assertIn("stop the member first", self.fail_over(stale, code=1))
         stale.kill()
         self.assert_refused(stale, "a quorum of its cluster runs")
-        self.await_archived(voter, self.write(voter, fresh))
+        await_archived(restorable_by(voter), self.write(voter, fresh))
         wipe(voter)
         self.assertIn("holds no member", self.fail_over(voter, code=1))
         voter.launch()
@@ -105,7 +100,7 @@ class CommandTest(FailoverCase):
         self.assertNotIn(RESTART, said + stale.log_text() + self.diagnosis(stale))
         self.assert_refused(fresh, "belongs to a newer cluster")
 
-        self.await_archived(stale, had + BUMP)
+        await_archived(restorable_by(stale), had + BUMP)
         stale.kill()
         self.assertIn("has failed over already", self.fail_over(stale))
         self.assert_refused(fresh, "the archive shows a newer cluster")
@@ -281,7 +276,7 @@ class FlagTest(FailoverCase):
         m, = members = self.site(0, has_archive=True)
         m.args.append("--force-new-cluster")
         had = self.write(*self.found(members))
-        self.await_archived(m, had)
+        await_archived(restorable_by(m), had)
         restore = ("backup", "restore", f"file://{m.scratch}/archive", "--set-aside-old-data",
                    "--name", m.name, "--data-dir", m.data_dir, "--initial-advertise-peer-urls",
                    m.peer_url, "--initial-cluster", f"{m.name}={m.peer_url}")

@@ -217,7 +217,7 @@ class DistantTest(DistantCase):
         self.start_load([standby])
         launch(*new)
         self.assert_roles([standby, *new])
-        self.await_archived(archive, lost[-1].revision, self.last_revision())
+        self.await_both_histories(archive, lost[-1].revision, self.last_revision())
 
         self.net.heal()
         for m in old:
@@ -236,9 +236,9 @@ class DistantTest(DistantCase):
         self.assert_roles(old, standby.launch())
         self.assert_nothing_lost(old)
         self.assertEqual(self.ask(old[0], first_writer.lost), lost)
-        self.await_archived(archive, lost[-1].revision, self.last_revision())
+        self.await_both_histories(archive, lost[-1].revision, self.last_revision())
 
-    def await_archived(self, archive, old_revision, new_revision):
+    def await_both_histories(self, archive, old_revision, new_revision):
         """Each history has its timeline."""
         def has_both():
             listed = json.loads(utl("backup", "list", archive, "-w", "json").stdout or "{}")

@@ -27,6 +27,7 @@ from google.protobuf import json_format
 import api
 import backup_case
 import member
+import polling
 from checked_writer import CheckedWriter
 from manual import machine, reader
 
@@ -173,11 +174,8 @@ class TenYearsTest(reader.PageTest):
         return None
 
     def insist(self, m, path, body):
-        over = member.deadline()
-        while not (reply := self.call(m, path, body)):
-            self.assertFalse(over(), f"{m.name} does not answer {path}")
-            time.sleep(0.2)
-        return reply
+        return polling.until(f"{m.name} answers {path}", lambda: self.call(m, path, body),
+                             pause_seconds=0.2)
 
     def check(self):
         everything = {"key": "AA==", "range_end": "AA==", "count_only": True}
@@ -187,7 +185,7 @@ class TenYearsTest(reader.PageTest):
             for each in self.credentials.values():
                 is_valid = (not each.is_revoked and each.ca in self.trusted
                             and self.day < each.last_day)
-                machine.until(f"{m.name} to {'accept' if is_valid else 'refuse'} {each}",
+                polling.until(f"{m.name} to {'accept' if is_valid else 'refuse'} {each}",
                               lambda m=m, each=each, is_valid=is_valid: is_valid == bool(self.call(
                                   m, "kv/range", {**everything, "serializable": True}, each)))
         for name in self.clients:

@@ -12,6 +12,7 @@ import grpc
 
 import api
 import member
+import polling
 from case import MemberTest
 
 # Requests time out after 105 s. A stop that waits for that outlasts the patience of Member.wait.
@@ -61,8 +62,7 @@ class StopTest(MemberTest):
         threads = [threading.Thread(target=work, args=(i,)) for i in range(4)]
         for thread in threads:
             thread.start()
-        while len(acknowledged) < 50:
-            time.sleep(0.001)
+        polling.until("50 writes", lambda: len(acknowledged) >= 50, pause_seconds=0.001)
         self.assertEqual(m.terminate(), 0)
         for thread in threads:
             thread.join()
@@ -92,8 +92,7 @@ class StopTest(MemberTest):
             client.grant(1000, lease)
         client.Lock(api.LockRequest(name=b"l", lease=1), timeout=10)
         waiting = client.Lock.future(api.LockRequest(name=b"l", lease=2), timeout=60)
-        while len(client.get(b"l/", range_end=b"l0").kvs) < 2:
-            time.sleep(0.01)
+        polling.until("the second key", lambda: len(client.get(b"l/", range_end=b"l0").kvs) >= 2)
         self.assertEqual(m.terminate(), 0)
         self.assertEqual(waiting.exception().code(), grpc.StatusCode.UNAVAILABLE)
 

@@ -13,6 +13,7 @@ import unittest
 
 import api
 import member
+import polling
 from case import MemberTest, ProcessesTest
 from process_memory import may_lock
 
@@ -54,8 +55,9 @@ class LogTest(MemberTest):
         with open(log, "w", encoding="utf-8") as file:  # no further line fits
             print(json.dumps({"msg": "earlier", "x": "x" * ((1 << 20) - 50)}), file=file)
         m.launch()
-        self.wait_for(lambda: any(name.endswith(".gz") for name in os.listdir(m.scratch)))
-        self.wait_for(lambda: os.path.exists(log) and m.ready in _text(log))
+        polling.until("a compressed log",
+                      lambda: any(name.endswith(".gz") for name in os.listdir(m.scratch)))
+        polling.until("the new log", lambda: os.path.exists(log) and m.ready in _text(log))
         self.assertEqual(m.log_text(), "")
         self.assertLess(os.path.getsize(log), 1 << 20)
         old = [name for name in os.listdir(m.scratch) if name.endswith(".log.gz")]
@@ -101,7 +103,7 @@ class LogTest(MemberTest):
         with open(path, "wb") as output:
             process = subprocess.Popen(m.command(), stdout=output, stderr=subprocess.PIPE)
         try:
-            self.wait_for(lambda: m.ready in _text(path))
+            polling.until("the line of the start", lambda: m.ready in _text(path))
             self.assertRegex(_text(path), r"\n\d{4}-[^\t]+\tinfo\t[^\t]+:\d+\tRunning: \t\{")
         finally:
             process.terminate()
@@ -112,11 +114,6 @@ class LogTest(MemberTest):
         m.args += ["--log-outputs", m.scratch]  # a directory
         self.assertEqual(m.run_to_end(), 1)
         self.assertIn("cannot write the log", m.messages())
-
-    def wait_for(self, condition):
-        over = member.deadline()
-        while not condition():
-            self.assertFalse(over(), "waited too long")
 
 
 def _text(path):

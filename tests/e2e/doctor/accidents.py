@@ -103,7 +103,7 @@ def a_stale_survivor_was_forced(site, m):
     site.keys(m)  # it has all writes so far
     m.terminate()
     site.write()
-    site.await_archived()
+    site.await_last_write()
     site.lost_writes.append(site.writes.pop())
     others = [other for other in site.members if other is not m]
     site.lose_disks(*others)
@@ -114,7 +114,7 @@ def a_stale_survivor_was_forced(site, m):
 
 
 def all_started_empty(site, _):
-    site.await_archived()
+    site.await_last_write()
     site.lose_disks(*site.members)
     site.start(*site.members, flags=["--initial-cluster-state=new"])  # `auto` would wait
     remedies.follow_until(site, lambda report: report["status"] == "ok")

@@ -13,6 +13,7 @@ import unittest
 
 import repair_case
 import setups
+from archived import await_archived, listed_on
 from manual import machine, reader
 
 JOIN = "To join the cluster again, |To join the others, |has replaced that cluster, "
@@ -59,9 +60,8 @@ class Remedies:
         self.follow(m, self.said(m, "etcddutl set-aside"), JOIN, others)
         self.write(others[0])  # a new voter may be needed for the quorum
 
-    def await_archive(self, m):
-        revision = self.header(m)["revision"]
-        m.insist(f"etcddutl backup list {self.archive} | grep 'to revision {revision} '")
+    def await_last_write(self, m):
+        await_archived(listed_on(m, self.archive), self.header(m)["revision"], exactly=True)
 
     def test_admit_member_that_was_removed_while_it_was_down(self):
         self.form(3)
@@ -132,7 +132,7 @@ class Remedies:
         """Returns it, and the last revision that a client has seen."""
         self.form(1)
         m, = self.members
-        self.await_archive(m)
+        self.await_last_write(m)
         seen = self.header(m)["revision"]
         self.stop(m)
         self.damage_wal(m)
@@ -183,7 +183,7 @@ class WholeListTest(WithoutAuto, setups.SetupCase):
     def test_save_timeline_and_restore_timeline_and_delete_timeline(self):
         self.form(1)
         m, = self.members
-        self.await_archive(m)
+        self.await_last_write(m)
         self.stop(m)
         m.do(f"rm -r {shlex.quote(self.data_dir)}")
         self.start(m)
@@ -255,7 +255,7 @@ class InitTest(Remedies, setups.InitSetup):
 
     def test_restore_at_start(self):
         self.form(3)
-        self.await_archive(self.members[0])
+        self.await_last_write(self.members[0])
         for m in self.members:
             self.lose_disk(m)
         for m in self.members:
@@ -266,7 +266,7 @@ class InitTest(Remedies, setups.InitSetup):
     def test_start_with_unused_archive_and_start_without_restore(self):
         self.form(1)
         m, = self.members
-        self.await_archive(m)
+        self.await_last_write(m)
         self.lose_disk(m)
         self.start(m)
         self.follow(m, self.said(m, "holds a backup"), "For an empty cluster, ")
@@ -310,12 +310,12 @@ class InitTest(Remedies, setups.InitSetup):
     def test_list_lost_writes_and_put_back_and_accept_loss(self):
         self.form(1)
         m, = self.members
-        self.await_archive(m)
+        self.await_last_write(m)
         self.stop(m)
         m.do("cp -a /var/lib/etcdd /var/lib/image")
         self.start(m)
         self.write(m)
-        self.await_archive(m)
+        self.await_last_write(m)
         self.lose_disk(m)
         m.do("cp -a /var/lib/image/. /var/lib/etcdd")
         self.start(m)

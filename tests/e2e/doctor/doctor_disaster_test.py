@@ -43,7 +43,7 @@ class DisasterTest(Installation):
         draw = random.Random(self.seed)
         self.install(has_peer_tls=draw.random() < 0.3)
         self.write()
-        self.await_archived()
+        self.await_last_write()
         played = draw.sample(accidents.EVENTS, draw.randint(0, 1))
         played += draw.sample(accidents.MISTAKES, draw.randint(1 - len(played), 2))
         for accident in played:

@@ -9,10 +9,11 @@ import os
 import re
 import signal
 import subprocess
-import time
 import unittest
 
 import member
+import polling
+from archived import await_archived, listed_on
 from doctor_case import names, without_machine_noise
 from manual import machine, reader
 
@@ -52,15 +53,12 @@ class IncidentsTest(unittest.TestCase):
         cls.desk.do(*re.findall(r"(?m)^  (.*)", cls.desk.do(command)))
 
     def report_where(self, holds):
-        over = member.deadline(2 * member.PATIENCE_SECONDS)
-        while True:
+        def report():
             output = self.desk.run("etcddutl doctor -w json 2>/dev/null")[1]
-            report = without_machine_noise(json.loads(output.splitlines()[-1]))
             self.assertNotRegex(output, "--yes|--force |defrag")
-            if holds(report):
-                return report
-            self.assertFalse(over(), json.dumps(report, indent=1))
-            time.sleep(0.3)
+            return without_machine_noise(json.loads(output.splitlines()[-1]))
+        return polling.until("another report of doctor", report, 2 * member.PATIENCE_SECONDS,
+                             holds=holds, pause_seconds=0.3)
 
     def first(self, name, words=""):
         """Waits until the first condition has this name and these words. Returns its remedy."""
@@ -106,7 +104,7 @@ class IncidentsTest(unittest.TestCase):
         self.desk.insist("etcdctl put /orders/1 v")
         m1, m2, m3 = self.members
         settings = "--env-file /etc/default/etcdd"
-        m1.insist(f"etcddutl backup list {settings} | grep 'to revision {self.revision()} '")
+        await_archived(listed_on(m1, settings), self.revision(), exactly=True)
         for m in self.members:
             m.do("systemctl stop etcdd")
         restore = f"etcddutl backup restore {settings} --set-aside-old-data "

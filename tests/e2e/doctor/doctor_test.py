@@ -14,7 +14,7 @@ import api
 import logins
 import member
 import released
-from archive_case import backup_metric
+from archived import await_archived, uploaded_by
 from doctor_case import DoctorCase, SideBySide, names, utl
 from http_pages import fetch
 
@@ -247,7 +247,7 @@ class DoctorTest(DoctorCase):
         share.unlink()
         away.rename(share)
         m.start()
-        self.until("the upload", lambda: backup_metric(m, "revision") == revision)
+        await_archived(uploaded_by(m), revision, exactly=True)
         report = self.report_where(promises_restore, m)
         for end, expected in (("from", revision - 1), ("to", revision)):
             done = utl("backup", "restore", f"file://{share}", "--time", report["restore"][end],

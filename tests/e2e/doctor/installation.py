@@ -16,7 +16,7 @@ import time
 
 import api
 import logins
-from archive_case import backup_metric
+from archived import await_archived, restorable_by
 from doctor_case import DoctorCase, utl
 from http_pages import fetch
 
@@ -121,11 +121,9 @@ class Installation(DoctorCase):
         reply = self.ask(next(m for m in self.members if m.alive()), lambda c: c.put(key, b""))
         self.writes.append(Write(key, began, time.time(), reply.header.revision))
 
-    def await_archived(self):
-        self.until("the writes in the archive", lambda: time.sleep(0.2) or any(
-            backup_metric(m, "revision") >= self.writes[-1].revision
-            and backup_metric(m, "restorable_from_timestamp_seconds")
-            for m in self.members if m.alive()))
+    def await_last_write(self):
+        running = [m for m in self.members if m.alive()]
+        await_archived(restorable_by(*running), self.writes[-1].revision, pause_seconds=0.2)
 
     def keys(self, m):
         return {pair.key for pair in self.ask(m, lambda c: c.get(b"key/", range_end=b"key0")).kvs}

@@ -6,6 +6,7 @@ import shlex
 import unittest
 
 import member
+import polling
 from manual import machine, reader
 
 TICKS = {"heartbeat-interval": 50, "election-timeout": 500, "backup-upload-interval": "100ms"}
@@ -115,7 +116,7 @@ class SetupCase(unittest.TestCase):
             return found
         found = []
         try:
-            machine.until(words, find)
+            polling.until(words, find)
         except AssertionError:
             self.fail(f"{m.name} does not say '{words}'{m.last_log_lines()}")
         return found[-1]

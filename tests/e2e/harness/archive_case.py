@@ -26,13 +26,6 @@ class ArchiveTest(BackupTest, ProcessesTest):
     def timelines(self):
         return json.loads(self.utl("backup", "list", self.url, "-w", "json"))["timelines"]
 
-    def await_backup(self, of, revision):
-        """Until this member has shipped the revision, and proved a base."""
-        self.until(f"revision {revision} in the backup",
-                   lambda: backup_metric(of, "revision") >= revision
-                   and backup_metric(of, "restorable_from_timestamp_seconds")
-                   and backup_metric(of, "last_proof_timestamp_seconds"))
-
     def restore_file(self, *moment):
         """The path of a backup file of that moment, with its own revision; the next one replaces
         it."""

@@ -1,12 +1,12 @@
 """What the tests of this folder have in common."""
 
-import time
 import unittest
 
 import grpc
 
 import api
 import member
+import polling
 
 
 class MemberTest(unittest.TestCase):
@@ -37,17 +37,7 @@ class ClusterTest(MemberTest):
 
     def until(self, what, condition, seconds=member.PATIENCE_SECONDS):
         """Waits until condition() is true; errors of requests count as false."""
-        over = member.deadline(seconds)
-        while True:
-            try:
-                value = condition()
-                if value:
-                    return value
-            except grpc.RpcError:
-                pass
-            if over():
-                self.fail(f"not within {seconds} s: {what}")
-            time.sleep(0.02)
+        return polling.until(what, condition, seconds, pause_seconds=0.02, ignored=grpc.RpcError)
 
     def leader_among(self, members):
         """The one of these members that leads, once they agree."""

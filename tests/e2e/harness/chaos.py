@@ -15,6 +15,7 @@ import grpc
 import api
 import history
 import member
+import polling
 
 KEYS = [b"k%d" % i for i in range(6)]
 _WATCHED = dict(key=b"\0", range_end=b"\0")
@@ -209,11 +210,14 @@ class Load:
 
     def progress(self, writes, seconds=member.PATIENCE_SECONDS):
         """Waits until that many more writes were acknowledged."""
-        wanted, over = self.acknowledged() + writes, member.deadline(seconds)
-        while self.acknowledged() < wanted:
-            self.raise_failures()
-            assert not over(), f"{wanted - self.acknowledged()} of {writes} writes missing"
-            time.sleep(0.01)
+        wanted = self.acknowledged() + writes
+        self._until(lambda: f"{wanted - self.acknowledged()} of {writes} writes missing",
+                    lambda: self.acknowledged() >= wanted, seconds)
+
+    def _until(self, what, condition, seconds):
+        """A failure of a client or watcher ends the wait."""
+        polling.until(what, lambda: condition() or self.raise_failures(), seconds,
+                      pause_seconds=0.01)
 
     def raise_failures(self):
         if self.failures:
@@ -223,11 +227,8 @@ class Load:
         return [op for client in self.clients for op in client.ops] + self.extra
 
     def wait_for_watchers(self, revision, seconds=member.PATIENCE_SECONDS):
-        over = member.deadline(seconds)
-        while any(watcher.last < revision for watcher in self.watchers):
-            self.raise_failures()
-            assert not over(), f"of {revision}: {[w.last for w in self.watchers]}"
-            time.sleep(0.01)
+        self._until(lambda: f"watchers at {revision}: {[w.last for w in self.watchers]}",
+                    lambda: all(watcher.last >= revision for watcher in self.watchers), seconds)
 
     def check(self, events):
         """Holds everything that was seen against the events [(revision, key, value or None)] of

@@ -16,6 +16,7 @@ import grpc
 
 import api
 import member
+import polling
 from background import Background
 
 _CATCH_UP_SECONDS = 0.1  # a thread that is further behind skips puts
@@ -116,10 +117,10 @@ class CheckedWriter(Background):
 
     def wait_for(self, more, targets=(None,), seconds=member.PATIENCE_SECONDS):
         """Waits for so many more acknowledgements, from each of `targets` or in all."""
-        goals, over = {each: self.count(each) + more for each in targets}, member.deadline(seconds)
-        while any(self.count(each) < goal for each, goal in goals.items()):
-            assert not over(), f"not within {seconds} s: {more} more writes; {self.failures[-1:]}"
-            time.sleep(0.02)
+        goals = {each: self.count(each) + more for each in targets}
+        polling.until(lambda: f"{more} more writes; {self.failures[-1:]}",
+                      lambda: all(self.count(each) >= goal for each, goal in goals.items()),
+                      seconds, pause_seconds=0.02)
 
     def acknowledged(self):
         """A copy of the record, which is never empty."""

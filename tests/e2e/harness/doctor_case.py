@@ -6,10 +6,9 @@ import os
 import shutil
 import subprocess
 import tempfile
-import time
 import unittest
 
-import member
+import polling
 from case import ProcessesTest
 
 EXIT_CODES = {"ok": 0, "warning": 1, "critical": 2, "unknown": 3}
@@ -63,12 +62,8 @@ class DoctorCase(ProcessesTest):
 
     def report_where(self, holds, at, *flags):
         """Asks until `holds(report)`, and returns that report."""
-        over = member.deadline()
-        while not holds(report := self.doctor(at, *flags)):
-            if over():
-                self.fail(f"doctor keeps saying {json.dumps(report, indent=1)}")
-            time.sleep(0.3)
-        return report
+        return polling.until("another report of doctor", lambda: self.doctor(at, *flags),
+                             holds=holds, pause_seconds=0.3)
 
     def is_silent(self, at, *flags):
         return self.report_where(lambda report: report["status"] == "ok", at, *flags)

@@ -8,6 +8,7 @@ import subprocess
 import api
 import backup_case
 import member
+from archived import await_archived
 
 
 def pairs(client, prefix=b""):
@@ -64,9 +65,7 @@ class RestoreTest(backup_case.BackupTest):
     def shipped(self, client):
         """Waits until the archive has all that the member has; returns the revision."""
         status = client.status()
-
-        def has_it():
-            spans = self.timelines()[-1]["restorable"]
-            return spans and spans[-1]["to"]["logIndex"] >= status.raftIndex
-        self.until("the archive has the log", has_it)
+        await_archived(lambda: [span["to"]["logIndex"]
+                                for span in self.timelines()[-1]["restorable"][-1:]],
+                       status.raftIndex)
         return status.header.revision

@@ -8,7 +8,8 @@ import subprocess
 import relay
 import s3_mock
 import s3_servers
-from manual import machine, page, reader
+from archived import await_archived, listed_on
+from manual import page, reader
 
 URL = "file:///mnt/backups/etcd"
 DATA = "/var/lib/etcdd"
@@ -21,11 +22,6 @@ BUMPED = 2_000_000_000
 def timelines(m):
     code, output = m.run(f"etcddutl backup list {SETTINGS} -w json")
     return json.loads(output)["timelines"] if code == 0 else []
-
-
-def await_archive(m, revision):
-    machine.until(f"the archive has revision {revision}", lambda: any(
-        span["to"]["revision"] >= revision for one in timelines(m) for span in one["restorable"]))
 
 
 def change_settings(desk, lines):
@@ -92,14 +88,14 @@ class BackupPageTest(reader.PageTest):
 
     def test_ten_minutes_ago(self):
         desk, m1, *_ = self.init_cluster()
-        await_archive(m1, 2)
+        await_archived(listed_on(m1, SETTINGS), 2)
         before = m1.do("date -u +%FT%T.%NZ").strip()
         desk.do("etcdctl put greeting mistake")
-        await_archive(m1, 3)
+        await_archived(listed_on(m1, SETTINGS), 3)
         self.assert_changes_nothing(desk, "--time -10m", "nearest moment")
         self.follow(self.restore(f"--time {before}"), desk)
         self.assert_restored(desk)
-        await_archive(m1, BUMPED)
+        await_archived(listed_on(m1, SETTINGS), BUMPED)
         self.follow(self.below("Accept a loss"), desk)
         m1.do(f"test -d {DATA}/member.replaced.1")
 
@@ -155,11 +151,11 @@ class BackupPageTest(reader.PageTest):
         self.assertNotIn("before you start them", said)
         change_settings(desk, "ETCD_BACKUP_URL=file:///mnt/backups/new\n")
         self.assert_restored(desk)
-        await_archive(m1, BUMPED)
+        await_archived(listed_on(m1, SETTINGS), BUMPED)
 
     def test_without_an_operator(self):
         desk, *members = self.init_cluster()
-        await_archive(members[0], 2)
+        await_archived(listed_on(members[0], SETTINGS), 2)
         change_settings(desk, "ETCD_BACKUP_RESTORE_IF_EMPTY=true\n")
         for command in f"systemctl stop etcdd && rm -r {DATA}", "systemctl start --no-block etcdd":
             for m in members:
@@ -171,10 +167,10 @@ class BackupPageTest(reader.PageTest):
         m = self.machine("m1")
         m.write("/etc/default/etcdd", f"ETCD_BACKUP_URL={URL}\n")
         m.do("systemctl start etcdd && etcdctl put greeting hello")
-        await_archive(m, 2)
+        await_archived(listed_on(m, SETTINGS), 2)
         m.do(f"systemctl stop etcdd && rm -r {DATA} && systemctl start etcdd")
         m.do("etcdctl put other 1 && etcdctl put other 2")
-        await_archive(m, 3)
+        await_archived(listed_on(m, SETTINGS), 3)
         self.assertIn("holds", m.do(f"etcddutl backup list {SETTINGS}"))
         old, empty = sorted(one["name"] for one in timelines(m))
         _, stop, restore, _ = (command.text.replace("--time -10m", f"--timeline {old}")

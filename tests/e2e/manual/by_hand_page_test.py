@@ -3,6 +3,7 @@
 
 import re
 
+from archived import await_archived, listed_on
 from manual import reader
 
 
@@ -49,11 +50,11 @@ class ByHandPageTest(reader.PageTest):
         desk, machines = self.desk, self.cluster_of(3, "--backup-url file:///mnt/backups/etcd")
         m1, *others = machines
         desk.insist("etcdctl put greeting hello")
-        archived = "etcddutl backup list --env-file /etc/default/etcdd | grep 'to revision {} '"
-        m1.insist(archived.format(2))
+        archive = listed_on(m1, "--env-file /etc/default/etcdd")
+        await_archived(archive, 2, exactly=True)
         before = m1.do("date -u +%FT%T.%NZ").strip()
         desk.do("etcdctl put greeting mistake")
-        m1.insist(archived.format(3))
+        await_archived(archive, 3, exactly=True)
         look, stop, first, _ = self.changed("Restore", "-10m", before)
         self.follow(look, m1)
         self.follow(stop, *machines)
@@ -65,7 +66,7 @@ class ByHandPageTest(reader.PageTest):
         flags = re.search("other members with: (.*)", output)[1]
         self.follow(self.changed("Restore", "FLAGS", flags)[3], others[0])
         # The last machine comes when the archive has a newer timeline.
-        m1.insist(archived.format(2_000_000_000))
+        await_archived(archive, 2_000_000_000, exactly=True)
         self.follow(self.changed("Restore", "FLAGS", flags)[3], others[1])
         for m in machines:
             self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")

@@ -5,7 +5,8 @@ import json
 import re
 
 import damaged_files
-from manual import machine, reader
+import polling
+from manual import reader
 
 # With a snapshot, the log cannot rebuild the storage.
 SHORT_LOG = "--set ETCD_SNAPSHOT_COUNT=5"
@@ -57,7 +58,7 @@ class DamagePageTest(reader.PageTest):
         alarm = json.dumps({"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": str(member_id)})
         desk.insist("curl -sf --cacert $ETCDCTL_CACERT --cert $ETCDCTL_CERT --key $ETCDCTL_KEY "
                     f"https://{m3.ip}:2379/v3/maintenance/alarm -d '{alarm}'")
-        machine.until("the alarm",
+        polling.until("the alarm",
                       lambda: "corruption_alarm on m3" in desk.run("etcddutl doctor")[1])
         m3.do(f"systemctl stop etcdd && etcddutl set-aside {SETTINGS} && systemctl start etcdd")
         desk.insist("etcdctl member list | grep ', started, m3,.*false'")

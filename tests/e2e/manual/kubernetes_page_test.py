@@ -12,7 +12,9 @@ import tempfile
 import yaml
 
 import certificates
+import polling
 import registry
+from archived import await_archived, listed_on
 from manual import machine, page, reader
 from manual.kubeadm_steps import ARCHIVE, ETCD_IMAGE, OTHER_PODS, SNAPSHOT, KubeadmSteps
 
@@ -130,16 +132,10 @@ class KubernetesPageTest(NodesTest):
         self.await_all("first", "etcdd")
         self.assertEqual(survivor.do("etcdctl member list").count(", false"), 3)
 
-    def await_archive(self):
+    def await_last_write(self):
         first = self.nodes[0]
         revision = json.loads(first.do(f"etcdctl get {KEY} -w json"))["header"]["revision"]
-
-        def has_it():
-            code, output = first.run(f"etcddutl backup list file://{ARCHIVE} -w json")
-            return code == 0 and any(span["to"]["revision"] >= revision
-                                     for one in json.loads(output)["timelines"]
-                                     for span in one["restorable"])
-        machine.until(f"the archive has revision {revision}", has_it)
+        await_archived(listed_on(first, f"file://{ARCHIVE}"), revision)
         return revision
 
     def test_an_archive_an_undo_and_a_point_in_time(self):
@@ -155,24 +151,24 @@ class KubernetesPageTest(NodesTest):
         self.assertEqual((mount["name"], mount["mountPath"]),
                          (volume["name"], volume["hostPath"]["path"]))
         self.assertIn(f"--backup-url=file://{mount['mountPath']}", pod["containers"][0]["command"])
-        self.await_archive()
+        self.await_last_write()
 
         shop = registry.Object("namespaces/shop", form="json")
         for terminating in False, True:
             first.insist(f"etcdctl put {shop.key.decode()} '{shop.value(terminating).decode()}'")
         first.insist(f"etcdctl del {shop.key.decode()}")
-        first.insist(f"etcdctl compact {self.await_archive()}")
+        first.insist(f"etcdctl compact {self.await_last_write()}")
         self.undo_namespace(*self.nodes)
         self.assertIn(shop.value().decode(), first.do(f"etcdctl get {shop.key.decode()}"))
 
-        self.await_archive()
+        self.await_last_write()
         time = datetime.datetime.now(datetime.timezone.utc).isoformat()
         first.insist(f"etcdctl put {KEY} later")
-        self.await_archive()
+        self.await_last_write()
         self.restore(*self.nodes, time=time)
         self.await_all("first", "etcdd")
 
-        self.await_archive()
+        self.await_last_write()
         self.fail_over(*self.nodes, has_archive=True)
         self.assert_value(first, KEY, "first")
 
@@ -187,7 +183,7 @@ class KubernetesPageTest(NodesTest):
             restore(*self.nodes)
             self.await_all("first", runs)
             self.assertRegex(first.do(f"etcdctl get {KEY} -w json"), r'"revision":[12]\d{9},')
-            machine.until("all pods", lambda: len(first.do("crictl ps -q --name .").split()) == 4)
+            polling.until("all pods", lambda: len(first.do("crictl ps -q --name .").split()) == 4)
 
         local = yaml.safe_load(self.content(self.below("Tell kubeadm")[0]))["etcd"]["local"]
         self.assertEqual(f"{local['imageRepository']}/etcd:{local['imageTag']}", self.image)

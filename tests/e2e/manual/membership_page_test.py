@@ -3,7 +3,8 @@
 
 import signal
 
-from manual import machine, reader
+import polling
+from manual import reader
 
 
 def await_voters(desk, *names):
@@ -14,7 +15,7 @@ def await_voters(desk, *names):
         lines = desk.run("etcdctl member list")[1].splitlines()
         rows[:] = [row for line in lines if len(row := line.split(", ")) == 6]
         return sorted((row[2], row[5]) for row in rows) == [(name, "false") for name in names]
-    machine.until(names, are_listed)
+    polling.until(names, are_listed)
     return {row[2]: row[0] for row in rows}
 
 
@@ -79,7 +80,7 @@ class MembershipPageTest(reader.PageTest):
         desk.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2 && touch a.deb && "
                 "scp -r cluster/m1 a.deb m1: && ssh m1 sh m1/install.sh a.deb")
         why, = self.below("When a member waits")
-        machine.until(why.text, lambda: not why.fault(*desk.run(why.text)))
+        polling.until(why.text, lambda: not why.fault(*desk.run(why.text)))
         why.used = True
 
 

@@ -4,7 +4,8 @@
 import re
 import sys
 
-from manual import machine, page, reader
+import polling
+from manual import page, reader
 
 # It runs on the member's machine, because the page's address is a loopback address.
 _COLLECTOR = """
@@ -30,11 +31,11 @@ class OperationsPageTest(reader.PageTest):
         desk, m1, *_ = self.init_cluster()
         m1.write("collect.py", _COLLECTOR)
         log = m1.start(f"PYTHONPATH={page.ROOT}/tests/e2e/harness {sys.executable} collect.py")
-        machine.until("the collector", lambda: "spans:" in log.read_text())
+        polling.until("the collector", lambda: "spans:" in log.read_text())
         add_settings_of_m1(desk, self.content(*self.below("Trace a request")) +
                            "ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2381\n")
         desk.insist("ETCDCTL_ENDPOINTS=https://10.0.0.1:2379 etcdctl put k v")
-        machine.until("the span", lambda: "etcdserverpb.KV/Put" in log.read_text())
+        polling.until("the span", lambda: "etcdserverpb.KV/Put" in log.read_text())
 
         self.follow(self.below("Monitor the cluster"), desk)
         desk.insist("curl -sf http://10.0.0.1:2381/readyz")
@@ -46,7 +47,7 @@ class OperationsPageTest(reader.PageTest):
         desk, *_ = self.init_cluster()
         console, = self.below("The console")
         log = desk.start(console.text)
-        machine.until("the code", lambda: not console.fault(0, log.read_text()))
+        polling.until("the code", lambda: not console.fault(0, log.read_text()))
         desk.insist("curl -sf http://127.0.0.1:8080/console/")
         console.used = True
 
@@ -65,7 +66,7 @@ class OperationsPageTest(reader.PageTest):
     def test_a_full_database(self):
         desk, *_ = self.init_cluster("--set ETCD_QUOTA_BACKEND_BYTES=16777216")
         put = "head -c 750000 /dev/urandom | base64 | etcdctl put large"
-        machine.until("a full database", lambda: "space exceeded" in desk.run(put)[1])
+        polling.until("a full database", lambda: "space exceeded" in desk.run(put)[1])
         desk.insist("etcdctl alarm list | grep alarm:NOSPACE")
         doctor, compact = self.below("A full database")
         self.follow(doctor, desk, may_fail=True)  # its exit code reports the alarm

@@ -3,7 +3,8 @@
 
 import re
 
-from manual import machine, page, reader
+import polling
+from manual import page, reader
 
 
 class ReadmeTest(reader.PageTest):
@@ -18,7 +19,7 @@ class ReadmeTest(reader.PageTest):
         self.follow([run, put, get], m)
         seen = m.start(watch.text)
         watch.used = True
-        machine.until("an event", lambda: m.do("etcdctl put greeting again")
+        polling.until("an event", lambda: m.do("etcdctl put greeting again")
                       and "PUT\ngreeting\nagain\n" in seen.read_text())
 
     def test_the_installation_is_the_one_that_the_install_page_tests(self):

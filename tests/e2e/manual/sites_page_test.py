@@ -3,7 +3,8 @@
 
 import signal
 
-from manual import machine, page, reader
+import polling
+from manual import page, reader
 
 
 def linked(path, heading, example):
@@ -32,7 +33,7 @@ class SitesPageTest(reader.PageTest):
         *add, lag = self.below("A standby")
         self.follow(add, desk)
         self.await_standby(desk)
-        machine.until(lag.text, lambda: not lag.fault(*desk.run(lag.text)))
+        polling.until(lag.text, lambda: not lag.fault(*desk.run(lag.text)))
         lag.used = True
         self.assert_value(desk, "greeting", "hello", "https://10.0.0.4:2379")
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """The commands of docs/troubleshooting.md answer where they are needed: without a majority."""
 
-from manual import machine, reader
+import polling
+from manual import reader
 
 
 class TroubleshootingPageTest(reader.PageTest):
@@ -11,7 +12,7 @@ class TroubleshootingPageTest(reader.PageTest):
         desk, m1, *others = self.init_cluster()
         for m in others:
             m.do("systemctl stop etcdd")
-        machine.until("the loss of the leader", lambda: "there is no leader" in m1.do(
+        polling.until("the loss of the leader", lambda: "there is no leader" in m1.do(
             "journalctl -u etcdd -p warning"))
         for heading in "Run doctor", "Read the log", "The disk is full":
             self.follow(self.below(heading), desk)
@@ -26,7 +27,7 @@ class TroubleshootingPageTest(reader.PageTest):
     def test_du_answers_when_the_database_is_full(self):
         desk, _ = self.init_cluster("--set ETCD_QUOTA_BACKEND_BYTES=16777216", count=1)
         put = "head -c 750000 /dev/urandom | base64 | etcdctl put /registry/events/large"
-        machine.until("a full database", lambda: "space exceeded" in desk.run(put)[1])
+        polling.until("a full database", lambda: "space exceeded" in desk.run(put)[1])
         self.assertIn("/registry/events/", desk.do("etcddutl du /registry/ --depth 2"))
 
 

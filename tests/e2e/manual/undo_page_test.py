@@ -2,11 +2,11 @@
 """The commands of docs/undo.md do what it says."""
 
 import copy
-import json
 import re
 
 import registry
-from manual import machine, reader
+from archived import await_archived, listed_on
+from manual import reader
 
 SETTINGS = "--env-file cluster/m1/etcdd.env"
 
@@ -17,15 +17,8 @@ class UndoPageTest(reader.PageTest):
     def setUp(self):
         super().setUp()
         self.desk, self.m1 = self.init_cluster(count=1)
-        self.await_archive(2)
-
-    def await_archive(self, revision):
-        def has_it():
-            code, output = self.desk.run(f"etcddutl backup list {SETTINGS} -w json")
-            return code == 0 and any(span["to"]["revision"] >= revision
-                                     for one in json.loads(output)["timelines"]
-                                     for span in one["restorable"])
-        machine.until(f"the archive has revision {revision}", has_it)
+        self.listed = listed_on(self.desk, SETTINGS)
+        await_archived(self.listed, 2)
 
     def test_keys_under_a_prefix(self):
         self.desk.do("etcdctl put /app/password hush && etcdctl del --prefix /app/")
@@ -34,12 +27,12 @@ class UndoPageTest(reader.PageTest):
 
     def test_a_time_that_is_compacted(self):
         self.desk.do("etcdctl put /app/password hush")
-        self.await_archive(3)
+        await_archived(self.listed, 3)
         _, look, undo = copy.deepcopy(self.below("Keys under a prefix"))
         before = self.desk.do("date -u +%FT%T.%NZ").strip()
         look.text = look.text.replace("--revision 3", f"--time {before}")
         self.desk.do("etcdctl del --prefix /app/ && etcdctl compact 4")
-        self.await_archive(4)
+        await_archived(self.listed, 4)
         self.follow([look, undo], self.desk)
         self.assert_value(self.desk, "/app/password", "hush")
 
@@ -51,10 +44,10 @@ class UndoPageTest(reader.PageTest):
         desk.do(f"{connect} && etcdctl put /app/password hush && etcdctl del --prefix /app/")
         desk.do(by_revision.replace("41", re.search(r"--revision (\d+)", desk.run(look)[1])[1]))
         self.assert_value(desk, "/app/password", "hush")
-        self.await_archive(5)
+        await_archived(self.listed, 5)
         by_time = by_time.replace("-10m", desk.do("date -u +%FT%T.%NZ").strip())
         desk.do("etcdctl del --prefix /app/ && etcdctl compact 6")
-        self.await_archive(6)
+        await_archived(self.listed, 6)
         desk.do(by_time)
         self.assert_value(desk, "/app/password", "hush")
 
@@ -68,18 +61,18 @@ class UndoPageTest(reader.PageTest):
         for one in pod, replicas, web, shop:
             self.desk.do(f"etcdctl del {one.key.decode()}")
         self.desk.do("etcdctl compact 11")
-        self.await_archive(11)
+        await_archived(self.listed, 11)
         self.follow(self.below("A Kubernetes namespace"), self.desk)
         self.assert_value(self.desk, shop.key.decode(), shop.value().decode())
 
     def test_lost_writes(self):
         self.desk.do("etcdctl put /stock 9 && etcdctl put /orders/17 paid && etcdctl put /stock 8")
-        self.await_archive(5)
+        await_archived(self.listed, 5)
         self.m1.do("systemctl stop etcdd && cp -r /var/lib/etcdd m1.old && scp -r m1.old desk:")
         self.m1.do("etcddutl restore --env-file /etc/default/etcdd --revision 3 --yes"
                    " && systemctl start etcdd")
         self.desk.do("etcdctl put /stock 5")
-        self.await_archive(2_000_000_001)
+        await_archived(self.listed, 2_000_000_001)
         self.follow(self.below("Lost writes"), self.desk)
         self.assert_value(self.desk, "/orders/17", "paid")
         self.assert_value(self.desk, "/stock", "5")

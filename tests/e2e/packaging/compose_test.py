@@ -15,6 +15,7 @@ import case
 import compose
 import image
 import member
+from archived import await_archived, listed_by
 from checked_writer import CheckedWriter
 from manual import page
 
@@ -210,10 +211,8 @@ class ComposeTest(case.ClusterTest):
         *lose, restore = (each for each in page.parse(page.read("docker/README.md"))
                           if each.heading == "Lose volumes")
         revision = self.clients[self.members[0]].put(b"archived", b"v").header.revision
-        self.until("the archive has it", lambda: any(
-            int(end) >= revision for end in re.findall(r"to revision (\d+)", image.run(
-                "docker", "exec", self.members[0].container, "etcddutl", "backup", "list",
-                "file:///var/backups/etcd"))))
+        await_archived(listed_by(image.run, "docker", "exec", self.members[0].container, "etcddutl",
+                                 "backup", "list", "file:///var/backups/etcd"), revision)
         self.follow(lose)
         self.cluster.up()
         for m in self.members:

@@ -4,7 +4,6 @@ import json
 import pathlib
 import subprocess
 import tempfile
-import time
 import unittest
 
 import yaml
@@ -12,6 +11,7 @@ import yaml
 import certificates
 import image
 import member
+import polling
 from manual import page
 
 
@@ -35,15 +35,7 @@ class DistributionTest(unittest.TestCase):
         return yaml.safe_load(*self.below(heading))
 
     def insist(self, action):
-        """Repeats the action until it raises no AssertionError."""
-        over = member.deadline(2 * member.PATIENCE_SECONDS)
-        while True:
-            try:
-                return action()
-            except AssertionError:
-                if over():
-                    raise
-                time.sleep(0.3)
+        return polling.insist(action, 2 * member.PATIENCE_SECONDS)
 
     def try_ctl(self, node, *words):
         return image.run(self.etcdctl, f"--endpoints=https://{node.endpoint}", "--cacert",

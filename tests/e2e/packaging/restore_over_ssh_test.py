@@ -15,6 +15,7 @@ import api
 import image
 import member
 import systemd_container
+from archived import await_archived, listed_by
 from checked_writer import CheckedWriter
 
 _INSTALL = """apt-get update -qq
@@ -104,8 +105,9 @@ class RestoreOverSshTest(unittest.TestCase):
         with self.connect(self.endpoints[0]) as client:
             revision = client.Put(api.PutRequest(key=b"greeting", value=b"hello"),
                                   timeout=member.PATIENCE_SECONDS).header.revision
-        self.on(self.machines[0], "until etcddutl backup list --env-file /etc/default/etcdd | "
-                                  f"grep -q 'to revision {revision} '; do sleep 1; done")
+        listing = "etcddutl backup list --env-file /etc/default/etcdd || true"
+        await_archived(listed_by(self.on, self.machines[0], listing), revision, exactly=True,
+                       seconds=1800, pause_seconds=1)
         return revision
 
     def assert_restored(self, writer, last_lost_revision):

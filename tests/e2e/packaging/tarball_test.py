@@ -11,12 +11,13 @@ import platform
 import shutil
 import subprocess
 import tempfile
-import time
 import unittest
 
 import certificates
 import member
 import tarball
+from archived import await_archived, listed_by
+from polling import insist
 
 _LIBRARIES = ("ld-linux-*.so.*", "libc.so.6", "libm.so.6", "libresolv.so.2", "libgcc_s.so.1")
 _CPUS = {"amd64": "x86_64", "arm64": "aarch64"}
@@ -60,18 +61,6 @@ class Root:
                               timeout=member.PATIENCE_SECONDS)
         assert done.returncode == 0, f"{name} {arguments}: exit {done.returncode}\n{done.stdout}"
         return done.stdout
-
-
-def insist(action):
-    """Repeats an action until it raises no AssertionError."""
-    over = member.deadline()
-    while True:
-        try:
-            return action()
-        except AssertionError:
-            if over():
-                raise
-            time.sleep(0.2)
 
 
 class TarballTest(unittest.TestCase):
@@ -142,8 +131,8 @@ class TarballTest(unittest.TestCase):
         insist(lambda: self.ask("etcdctl", cluster.members[0], "put", "k", "archived"))
         revision = json.loads(self.ask("etcdctl", cluster.members[0], "get", "k", "-w", "json"))[
             "header"]["revision"]
-        insist(lambda: self.assertIn(f"to revision {revision}",
-                                     self.root.run("etcddutl", "backup", "list", url)))
+        listed = listed_by(insist, lambda: self.root.run("etcddutl", "backup", "list", url))
+        await_archived(listed, revision, exactly=True)
         for m in cluster.members:
             self.assertEqual(m.terminate(), 0)
         self.assert_all_have(self.restored("etcddutl", "backup", "restore", url), "archived")

@@ -14,6 +14,7 @@ import restore_case
 import s3_mock
 import small_disk
 from archive_case import backup_metric
+from archived import await_archived, uploaded_by
 from restore_case import pairs
 
 STORE_FAILS = "the backup store fails; writes go on, but are not backed up"
@@ -38,7 +39,7 @@ class AccidentsTest(restore_case.RestoreTest):
 
     def put(self, of, key, value=b"v"):
         revision = self.client(of).put(key, value).header.revision
-        self.until("the upload", lambda: backup_metric(of, "revision") >= revision)
+        await_archived(uploaded_by(of), revision)
         return revision
 
     def write_until(self, of, what, condition):

@@ -7,6 +7,7 @@ from unittest import mock
 
 import s3_mock
 from archive_case import ArchiveTest, backup_metric
+from archived import await_archived, verified_by
 from process_memory import MIB, status_bytes
 
 SEGMENT_MEGABYTES = 64
@@ -25,7 +26,7 @@ class BacklogTest(ArchiveTest):
             "--snapshot-catchup-entries", "1", "--memory-limit-bytes", str(128 * MIB),
             "--unsafe-no-fsync", *args).start()
         self.kv = self.client(self.one)
-        self.await_backup(self.one, self.kv.put(b"key", b"").header.revision)
+        await_archived(verified_by(self.one), self.kv.put(b"key", b"").header.revision)
 
     def write(self, megabytes):
         """Returns the revision. The store stays small, and the WAL grows."""
@@ -50,7 +51,7 @@ class BacklogTest(ArchiveTest):
         self.one.start()
         last = self.write(30)
         self.fail_store(False)
-        self.await_backup(self.one, last)
+        await_archived(verified_by(self.one), last)
         self.assertLess(status_bytes(self.one.process.pid, "VmHWM"), 160 * MIB)
         [timeline] = self.timelines()
         self.assertEqual(timeline["gaps"], [])
@@ -67,7 +68,7 @@ class BacklogTest(ArchiveTest):
             self.one.start()
         self.until("the WAL is purged", lambda: len(self.one.wal_segments()) <= 3)
         self.fail_store(False)
-        self.await_backup(self.one, last)
+        await_archived(verified_by(self.one), last)
         self.assertEqual(backup_metric(self.one, "gaps_total"), 1)
 
     def test_writes_wait_for_the_upload_interval_or_a_stop(self):

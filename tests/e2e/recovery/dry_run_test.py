@@ -16,6 +16,7 @@ import doctor_case
 import restore_case
 import s3_mock
 from archive_case import backup_metric
+from archived import await_archived, uploaded_by
 
 RESTORE = ("--initial-cluster-state=auto", "--backup-restore-if-empty")
 SMALL_LOG_BYTES = 64 << 10
@@ -24,7 +25,7 @@ SMALL_LOG_BYTES = 64 << 10
 class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
     def put(self, of, key, value=b"v"):
         revision = self.client(of).put(key, value).header.revision
-        self.until("the upload", lambda: backup_metric(of, "revision") >= revision)
+        await_archived(uploaded_by(of), revision)
 
     def keys(self, of):
         return set(restore_case.pairs(self.client(of)))

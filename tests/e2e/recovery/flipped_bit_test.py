@@ -19,6 +19,7 @@ import api
 import damaged_files
 import logins
 from archive_case import ArchiveTest
+from archived import await_archived, verified_by
 
 FLAGS = ("--snapshot-count", "40", "--bcrypt-cost", "4", "--heartbeat-interval", "10",
          "--election-timeout", "100")
@@ -75,7 +76,7 @@ class FlippedBitTest(ArchiveTest):
         self.wanted = self.pairs(m)
         m.clients.clear()  # so that no start waits for them to reconnect
         if self.url in flags:
-            self.await_backup(m, last.header.revision)
+            await_archived(verified_by(m), last.header.revision)
         return m
 
     def salvage(self, m, words=None):
@@ -217,7 +218,7 @@ class FlippedBitTest(ArchiveTest):
         [timeline] = [path.parent.name for path in self.folder.glob("*/origin")]
         flip(tables(m)[-1], os.path.getsize(tables(m)[-1]) // 2)
         self.assertTrue(self.check(m, self.salvage(m)))
-        self.await_backup(m, 1)
+        await_archived(verified_by(m), 1)
         self.assertIn("Choose with --timeline", self.utl(
             "backup", "restore", self.url, "--to-file", self.path("any"), code=1))
         self.assertEqual(self.hash_of(self.restore_file("--timeline", timeline)), good)

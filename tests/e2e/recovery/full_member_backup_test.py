@@ -5,6 +5,7 @@ import unittest
 
 import fill
 from archive_case import ArchiveTest, backup_metric
+from archived import await_archived, verified_by
 from process_memory import MIB, status_bytes
 
 LIMIT = 192 * MIB
@@ -18,7 +19,7 @@ class FullMemberBackupTest(ArchiveTest):
                           "--unsafe-no-fsync", "--backup-proof-interval", "1s",
                           "--backup-base-interval", "2s").start()
         client = self.client(one)
-        self.await_backup(one, client.put(b"key", b"").header.revision)
+        await_archived(verified_by(one), client.put(b"key", b"").header.revision)
         self.assertNotIn(WEAKER, one.log_text())
         self.assertEqual(backup_metric(one, "proof_partial"), 0)
         self.assertTrue(self.timelines()[0]["lastProof"]["replayed"])

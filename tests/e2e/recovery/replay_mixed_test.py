@@ -7,6 +7,7 @@ import api
 import logins
 import member
 from archive_case import ArchiveTest, backup_metric
+from archived import await_archived, verified_by
 from backup_case import live_through
 
 
@@ -26,7 +27,7 @@ class ReplayMixedTest(ArchiveTest):
                         "--backup-proof-interval", "1s")
         ours = cluster.joiner()
         etcd.MemberAdd(api.message("MemberAddRequest")(peerURLs=[ours.peer_url]), timeout=20)
-        self.await_backup(ours.start(), 1)
+        await_archived(verified_by(ours.start()), 1)
 
         live_through(etcd, seed=1, steps=150)
         for user in ("added", "changed"):

@@ -19,7 +19,8 @@ import grpc
 import api
 import logins
 import s3_mock
-from archive_case import ArchiveTest, backup_metric
+from archive_case import ArchiveTest
+from archived import await_archived, uploaded_by, verified_by
 from backup_case import KEYS
 from checked_writer import CheckedWriter
 
@@ -77,7 +78,7 @@ class ShippingChaosTest(ArchiveTest):
         cluster = self.started(3, "--backup-url", self.url, "--backup-base-interval", "10s",
                                "--backup-proof-interval", "5s", "--snapshot-count", "100",
                                "--snapshot-catchup-entries", "100", "--bcrypt-cost", "4")
-        self.await_backup(self.leader_of(cluster), 1)
+        await_archived(verified_by(self.leader_of(cluster)), 1)
         faults = [s3_mock.DROP, s3_mock.LOSE_ANSWER, s3_mock.CUT, s3_mock.error(403, "Denied"),
                   s3_mock.error(503, "SlowDown")]
         store.choose = lambda request: random.choice(faults) if random.random() < 0.1 else None
@@ -98,8 +99,7 @@ class ShippingChaosTest(ArchiveTest):
         writer.stop()
         store.choose = lambda request: None
         last = self.put_somewhere(cluster.members, b"last", b"").header.revision
-        self.until("the last write is shipped",
-                   lambda: max(backup_metric(m, "revision") for m in cluster.members) >= last)
+        await_archived(uploaded_by(*cluster.members), last)
         for m in cluster.members:
             self.assertNotIn("the backup does not restore", m.log_text())
             m.kill()
@@ -114,7 +114,7 @@ class ShippingChaosTest(ArchiveTest):
     def test_the_loss_of_all_members_loses_a_moment(self):
         cluster = self.started(3, "--backup-url", self.url)
         leader = self.leader_of(cluster)
-        self.await_backup(leader, 1)
+        await_archived(verified_by(leader), 1)
         writer = self.write_through([self.client(m) for m in cluster.members * 8], per_second=1000)
         writer.wait_for(500 * ARGS.kills + 1, seconds=600)
         killed = time.monotonic()

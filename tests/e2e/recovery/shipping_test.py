@@ -12,6 +12,7 @@ from unittest import mock
 
 import s3_mock
 from archive_case import ArchiveTest, backup_metric
+from archived import await_archived, verified_by
 from backup_case import live_through
 
 STORE_FAILS = "the backup store fails; writes go on, but are not backed up"
@@ -23,7 +24,7 @@ class ShippingTest(ArchiveTest):
         """A member that has shipped one write, and its client."""
         one = self.member("--backup-url", self.url, *args, **options).start()
         client = self.client(one)
-        self.await_backup(one, client.put(b"key", os.urandom(8)).header.revision)
+        await_archived(verified_by(one), client.put(b"key", os.urandom(8)).header.revision)
         return one, client
 
     def test_a_stop_ships_the_rest_and_a_base_is_a_backup(self):
@@ -42,7 +43,7 @@ class ShippingTest(ArchiveTest):
         one, client = self.backed_up()
         one.terminate()
         shutil.copytree(one.data_dir, self.path("copy"))
-        self.await_backup(one.start(), client.put(b"after the copy", b"").header.revision)
+        await_archived(verified_by(one.start()), client.put(b"after the copy", b"").header.revision)
         one.terminate()
         self.assertEqual(len(self.timelines()), 1)
         # With the default token and URL it has the cluster id of its ancestor.
@@ -84,13 +85,13 @@ class ShippingTest(ArchiveTest):
         revision = client.put(b"refused", b"").header.revision
         self.assertGreater(backup_metric(one, "lag_seconds"), 0)
         store.choose = lambda request: None
-        self.await_backup(one, revision)
+        await_archived(verified_by(one), revision)
         store.choose = lambda request: s3_mock.HANG
         revision = client.put(b"hangs", b"").header.revision
         self.assertEqual(one.terminate(), 0)
         self.assertIn("this member stops before the backup has all of its writes", one.messages())
         store.choose = lambda request: None
-        self.await_backup(one.start(), revision)
+        await_archived(verified_by(one.start()), revision)
         [timeline] = self.timelines()
         self.assertEqual(timeline["gaps"], [])
 
@@ -107,7 +108,7 @@ class ShippingTest(ArchiveTest):
         self.until("log is dropped", snapshot_follows_the_limit)
         os.rename(self.path("away"), self.folder)
         one.wait_for_log("the backup has a gap; a new base follows")
-        self.await_backup(one, client.put(b"later", b"").header.revision)
+        await_archived(verified_by(one), client.put(b"later", b"").header.revision)
         [timeline] = self.timelines()
         self.assertEqual([gap["cause"] for gap in timeline["gaps"]], ["not shipped"])
         self.assertEqual(len(timeline["restorable"]), 2)
@@ -119,13 +120,13 @@ class ShippingTest(ArchiveTest):
         cluster.start()
         self.clients = {one: self.client(one, timeout_seconds=10) for one in others}
         self.put_somewhere(others, b"key", b"before")
-        self.await_backup(paused, 2)
+        await_archived(verified_by(paused), 2)
         paused.signal(signal.SIGSTOP)
         revision = self.put_somewhere(others, b"key", b"during").header.revision
         moment = datetime.datetime.now(datetime.timezone.utc).isoformat()
         time.sleep(3)  # the shortest pause that counts
         paused.signal(signal.SIGCONT)
-        self.await_backup(paused, revision)
+        await_archived(verified_by(paused), revision)
         self.assertIn("did not see when it was committed", self.utl(
             "backup", "restore", self.url, "--to-file", self.path("db"), "--time", moment, code=1))
 

@@ -25,6 +25,7 @@ import api
 import backup_case
 import member
 import mixed_case
+import polling
 
 RELEASE = "3.7.4"
 FATES = ("intact", "empty", "rolled-back", "restored", "forced")
@@ -88,10 +89,7 @@ def put(of, key):
 
 
 def wait_for(condition, seconds):
-    over = member.deadline(seconds)
-    while not (value := condition()) and not over():
-        time.sleep(0.25)
-    return value
+    return polling.result_or_none(condition, seconds, pause_seconds=0.25)
 
 
 class Machines:

@@ -8,19 +8,15 @@ import unittest
 import member
 import released
 from archive_case import ArchiveTest
+from archived import await_archived, listed_by
 
 
 class OldArchiveTest(ArchiveTest):
     def run_and_put(self, one, program, key):
         one.program = program
         revision = self.client(one.start()).put(key, b"").header.revision
-        self.await_upload(revision)
+        await_archived(listed_by(self.utl, "backup", "list", self.url), revision)
         self.assertEqual((one.terminate(), one.errors()), (0, []))
-
-    def await_upload(self, revision):
-        self.until("the upload", lambda: any(
-            span["to"]["revision"] >= revision
-            for timeline in self.timelines() for span in timeline["restorable"]))
 
     def test_the_timeline_of_release_1_0_0_goes_on(self):
         one = self.member("--backup-url", self.url)

@@ -10,6 +10,7 @@ import api
 import member
 import released
 from archive_case import ArchiveTest, backup_metric
+from archived import await_archived, uploaded_by
 from chaos_case import TICKS
 from checked_writer import CheckedWriter
 from http_pages import fetch
@@ -122,8 +123,7 @@ class StandbyUpgradeTest(ArchiveTest):
         self.writer.check(self.client(m), serializable=True)
 
     def assert_archive_is_whole(self):
-        self.until("the last upload", lambda: any(
-            backup_metric(m, "revision") >= self.last_revision() for m in self.members))
+        await_archived(uploaded_by(*self.members), self.last_revision())
         timelines = self.timelines()
         self.assertEqual([(one["gaps"], [span["from"]["revision"] for span in one["restorable"]])
                           for one in timelines], [([], [1])], timelines)

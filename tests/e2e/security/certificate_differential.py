@@ -147,6 +147,8 @@ def clients(program, workshop, own, shown):
         try:
             server.wait_for_log(server.ready)
         except AssertionError:
+            if server.alive():  # a hang is no refusal
+                raise
             return ["no start"] * len(shown)
         return [_let_in(server.port, certificate) for certificate in shown]
 

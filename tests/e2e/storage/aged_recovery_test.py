@@ -8,7 +8,7 @@ from pathlib import Path
 
 import small_disk
 from ageing import MIB, AgeingCase, Load
-from archive_case import backup_metric
+from archived import await_archived, restorable_by
 from backup_case import utl_binary
 
 
@@ -35,8 +35,7 @@ class AgedRecoveryTest(AgeingCase):
                    flags=[f"--backup-url={url}"])
         self.keys_come_and_go(rounds=20, keys=7000)
         revision = self.kv.put(b"last", b"v").header.revision
-        self.until("the backup", lambda: backup_metric(self.oldest, "revision") >= revision
-                   and backup_metric(self.oldest, "restorable_from_timestamp_seconds"))
+        await_archived(restorable_by(self.oldest), revision)
         self.oldest.kill()
         shutil.rmtree(self.oldest.data_dir)
         subprocess.run([*self.groups[0].prefix(), utl_binary(), "backup", "restore", url,

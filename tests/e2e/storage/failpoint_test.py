@@ -17,6 +17,7 @@ import grpc
 import accounts
 import api
 import case
+import polling
 from chaos_case import STEADY_TICKS
 from failpoints import Failpoints
 
@@ -100,8 +101,8 @@ class ControlTest(case.MemberTest):
         self.assertEqual(points.list()["raftBeforeSave"], '1*sleep("3s")->off')
         begin = time.monotonic()
         waiting = client.Put.future(api.PutRequest(key=b"k", value=b"v"), timeout=20)
-        while points.hits("raftBeforeSave") == 0:  # the port answers while the member is held up
-            time.sleep(0.01)
+        # The port answers while the member is held up.
+        polling.until("a hit", lambda: points.hits("raftBeforeSave") != 0, pause_seconds=0.01)
         self.assertFalse(waiting.done())
         waiting.result()
         self.assertGreater(time.monotonic() - begin, 2.9)

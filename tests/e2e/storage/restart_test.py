@@ -10,7 +10,7 @@ import unittest
 import grpc
 
 import api
-import member
+import polling
 from case import MemberTest
 
 
@@ -68,10 +68,7 @@ class RestartTest(MemberTest):
             with api.Client(m.endpoint) as client:
                 for i in range(100):
                     client.put(f"k{i}".encode(), os.urandom(1 << 20))
-            over = member.deadline(member.PATIENCE_SECONDS)
-            while not kept():
-                self.assertFalse(over(), os.listdir(m.wal_dir()))
-                time.sleep(0.05)
+            polling.until(lambda: f"a kept segment among {os.listdir(m.wal_dir())}", kept)
 
         m.start()
         fill()

@@ -9,6 +9,7 @@ import unittest
 import api
 import archive_case
 import small_disk
+from archived import await_archived, verified_by
 
 _SHORT_LOG = ("--snapshot-count", "5", "--snapshot-catchup-entries", "1")
 
@@ -75,7 +76,7 @@ class SnapshotSpaceTest(archive_case.ArchiveTest):
         revision = self.fill(self.client(m), 48, random_bytes=10_000)
         self.assertEqual(m.terminate(), 0)
         m.args += ["--backup-url", self.url, "--backup-scratch-dir", disk]
-        self.await_backup(m.start(), revision)
+        await_archived(verified_by(m.start()), revision)
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ from unittest import mock
 import member
 import s3_mock
 from archive_case import ArchiveTest
+from archived import await_archived, verified_by
 from backup_case import utl_binary
 
 WAITS = "the store is unavailable; waiting and trying again"
@@ -23,7 +24,7 @@ class ProgramsTest(ArchiveTest):
 
     def back_up(self, one):
         revision = self.client(one.start()).put(b"key", b"").header.revision
-        self.await_backup(one, revision)
+        await_archived(verified_by(one), revision)
         self.assertEqual(one.terminate(), 0)
         return revision
 

@@ -12,9 +12,9 @@ import time
 import case
 import idle_nodes
 import kube
-import member
 import mixed_case
 import own_network
+import polling
 import suite
 
 ETCD_RELEASE = "3.7.4"
@@ -70,10 +70,8 @@ class ConformanceCase(case.ProcessesTest):
             plane.stop()
 
     def _await_page(self, plane, path):
-        over = member.deadline(300)
-        while (last := plane.request("GET", path))[0] != 200:
-            self.assertFalse(over(), f"{path}: {last}")
-            time.sleep(0.5)
+        polling.until(path, lambda: plane.request("GET", path), 300,
+                      holds=lambda reply: reply[0] == 200, pause_seconds=0.5)
 
     def _kill_in_turn(self, cluster, run):
         """Goes on until the run ends. Returns a summary."""

@@ -12,9 +12,9 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 
 import member
+import polling
 
 _HERE = pathlib.Path(__file__).resolve().parent
 _SCRATCH = "ETCDD_MANUAL_SCRATCH"
@@ -57,13 +57,6 @@ def enter_namespaces():
         ran = subprocess.run([*unshare, "sh", "-c", '"$@"; exit $?', "sh", *sys.orig_argv],
                              env={**os.environ, _SCRATCH: folder}, check=False)
     sys.exit(ran.returncode)
-
-
-def until(what, holds):
-    over = member.deadline()
-    while not holds():
-        assert not over(), f"waited in vain for {what}"
-        time.sleep(0.05)
 
 
 class Machine:
@@ -177,10 +170,8 @@ class Machine:
 
     def insist(self, command):
         """Repeats a command until it succeeds, as while members elect a leader."""
-        over = member.deadline()
-        while self.run(command)[0] != 0:
-            assert not over(), f"{self.name}: {command}\n{self.run(command)[1]}"
-            time.sleep(0.1)
+        polling.until(f"{self.name}: {command}", lambda: self.run(command),
+                      holds=lambda ended: ended[0] == 0, pause_seconds=0.1)
 
     def start(self, command):
         """Runs a command in another terminal; returns the file with its output."""
@@ -197,8 +188,8 @@ class Machine:
     def await_servers(self):
         while self._starting:
             command, log = self._starting.pop()
-            until(command, lambda log=log: _SERVES.search(text := log.read_text("utf-8"))
-                  or _ENDED in text)
+            polling.until(command, lambda log=log: _SERVES.search(text := log.read_text("utf-8"))
+                          or _ENDED in text)
             assert _ENDED not in log.read_text("utf-8"), f"{self.name}: has ended: {command}"
 
     def serve(self, command):
@@ -229,7 +220,8 @@ class Machine:
         assert pids, f"{self.name}: no server with '{text}'"
         for pid in pids:
             os.kill(pid, by)
-        until("the end of a server", lambda: not any(os.path.exists(f"/proc/{p}") for p in pids))
+        polling.until("the end of a server",
+                      lambda: not any(os.path.exists(f"/proc/{p}") for p in pids))
 
     def last_log_lines(self):
         logs = [*self._logs, *self.path("/run").glob("*.log")]

@@ -13,6 +13,7 @@ import unittest
 import backup_case
 import certificates
 import member
+import polling
 from manual import machine, page
 
 _SERVER = re.compile(r"(?:^|; |^(?:ETCD_\w+=\S+ )+)etcdd?(?: (?!--version)|$)|^make (run|cluster)")
@@ -198,7 +199,7 @@ class PageTest(unittest.TestCase):
         """For a block that quotes a log: waits until each line of it is in that file."""
         for line in lines:
             quote = page.Command("", "", printed=[f"...{line.text.strip()}..."])
-            machine.until(line.text, lambda quote=quote: not quote.fault(
+            polling.until(line.text, lambda quote=quote: not quote.fault(
                 0, log.read_text("utf-8").replace('\\"', '"'), may_fail=True))
             line.used = True
 

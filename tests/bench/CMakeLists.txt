@@ -34,6 +34,18 @@ add_test(NAME bench_smoke_kubernetes
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/kubernetes_smoke_test.py $<TARGET_FILE:etcdd>)
 set_tests_properties(bench_smoke_kubernetes PROPERTIES LABELS bench-smoke TIMEOUT 300
                                                        ENVIRONMENT BENCH=$<TARGET_FILE:etcdd-bench>)
+add_test(NAME bench_smoke_scripts
+         COMMAND ${PROJECT_SOURCE_DIR}/tests/e2e/run.py
+                 ${CMAKE_CURRENT_SOURCE_DIR}/scripts_smoke_test.py ScriptsTest)
+add_test(NAME bench_smoke_write_window
+         COMMAND ${PROJECT_SOURCE_DIR}/tests/e2e/run.py
+                 ${CMAKE_CURRENT_SOURCE_DIR}/scripts_smoke_test.py WriteWindowTest)
+set_tests_properties(
+  bench_smoke_scripts bench_smoke_write_window
+  PROPERTIES LABELS bench-smoke TIMEOUT 300
+             ENVIRONMENT "ETCDD_BINARY=$<TARGET_FILE:etcdd>;BENCH=$<TARGET_FILE:etcdd-bench>")
+# It needs root, loop devices and the I/O controller of cgroups.
+set_property(TEST bench_smoke_write_window APPEND PROPERTY LABELS slow)
 
 add_test(NAME figures_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/figures/figures_test.py)
 set_tests_properties(figures_test PROPERTIES LABELS fast TIMEOUT 120)

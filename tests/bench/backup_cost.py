@@ -13,6 +13,7 @@ count too. With default flags none does, since nothing is compacted.
 
 import argparse
 import json
+import math
 import os
 import pathlib
 import statistics
@@ -23,7 +24,7 @@ import time
 
 import records
 import tls_cluster
-from tls_cluster import member
+from tls_cluster import member, polling
 
 from http_pages import fetch, metric  # tls_cluster has put the harness on the path
 
@@ -77,8 +78,8 @@ def _row(server: tls_cluster.Server, size: int, text: str, args: argparse.Namesp
             member.Member(*flags, **place) as plain, \
             member.Member(*flags, "--backup-url", f"file://{folder}", **place) as backed:
         order = [plain.start(), backed.start()]
-        while _backup_metric(backed, "last_proof_timestamp_seconds") == 0:
-            time.sleep(0.1)
+        polling.until("a restore test",
+                      lambda: _backup_metric(backed, "last_proof_timestamp_seconds"), math.inf)
         for one in order:  # a new member spends its first seconds on page faults
             _turn(one, backed, command)
         turns = {one: [] for one in order}

@@ -24,14 +24,15 @@ import s3_mock  # noqa: E402
 
 _MONTH_SECONDS = 30 * 24 * 3600
 _KINDS = ("put", "list", "get", "delete")
-_SETTLE_SECONDS = 15
 
 
-def _start(stack: contextlib.ExitStack, interval: str) -> tuple[s3_mock.S3Mock, api.Client]:
+def _start(stack: contextlib.ExitStack, size: int,
+           interval: str) -> tuple[s3_mock.S3Mock, api.Client]:
     store = s3_mock.S3Mock()
     stack.callback(store.stop)
     os.environ.update(store.environment())
-    cluster = member.Cluster(3, "--backup-url", store.url(), "--backup-upload-interval", interval)
+    cluster = member.Cluster(size, "--backup-url", store.url(),
+                             "--backup-upload-interval", interval)
     stack.callback(cluster.stop)
     return store, stack.enter_context(api.Client(cluster.start().members[0].endpoint))
 
@@ -40,13 +41,15 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
     parser.add_argument("--seconds", type=int, default=600)
     parser.add_argument("--intervals", nargs="+", default=["500ms", "5s", "1m"])
+    parser.add_argument("--members", type=int, default=3)
+    parser.add_argument("--settle-seconds", type=float, default=15, help="before the count begins")
     parser.add_argument("program")
     args = parser.parse_args()
     os.environ.update(ETCDD_BINARY=args.program, AWS_EC2_METADATA_DISABLED="true")
     with contextlib.ExitStack() as stack:
-        runs = {interval: _start(stack, interval) for interval in args.intervals}
-        runs["idle"] = _start(stack, "500ms")
-        time.sleep(_SETTLE_SECONDS)
+        runs = {interval: _start(stack, args.members, interval) for interval in args.intervals}
+        runs["idle"] = _start(stack, args.members, "500ms")
+        time.sleep(args.settle_seconds)
         before = {name: collections.Counter(store.counts) for name, (store, _) in runs.items()}
         over = member.deadline(args.seconds)
         while not over():

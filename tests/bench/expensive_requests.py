@@ -24,6 +24,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "e2e/harness"))
 
 import api      # noqa: E402
 import member   # noqa: E402
+import polling  # noqa: E402
 
 _PREFIX, _END = b"many/", b"many0"
 _PUTS_PER_TXN = 5000
@@ -132,23 +133,13 @@ def _lone(args, operation, until):
          args.endpoint, "--json"], stdout=subprocess.PIPE, text=True)
 
 
-def _wait_until_ready(client):
-    over = member.deadline()
-    while True:
-        try:
-            return client.put(b"ready", b"")
-        except grpc.RpcError:
-            assert not over(), "the server does not serve"
-            time.sleep(0.1)
-
-
 def _round(args, program, kind):
     """Seconds that the request took, and milliseconds of the longest get and put meanwhile."""
     m = member.Member(*_FLAGS, program=program).launch()
     args.endpoint = m.endpoint
     try:
         with api.Client(m.endpoint, timeout_seconds=_TIMEOUT_SECONDS) as client:
-            _wait_until_ready(client)
+            polling.until("a put", lambda: client.put(b"ready", b""), ignored=grpc.RpcError)
             _prepare(client, args, kind)
             subprocess.run([args.bench, "load", "--keys", "1", "--endpoint", m.endpoint, "--json"],
                            check=True, capture_output=True)

@@ -242,7 +242,7 @@ def _run(server, nodes, options):
             tls_cluster.TlsCluster(server, options.dir, [disk.path for disk in disks]))
         try:
             result.update(_drive(cluster, nodes, options))
-        except TimeoutError as error:
+        except (TimeoutError, tls_cluster.polling.Timeout) as error:
             return {**result, "held": 0, "ended_early": str(error)}
         if "ended_early" not in result and (why := _lagging_member(cluster, result["revision"])):
             result.update(held=0, lagging_member=why)

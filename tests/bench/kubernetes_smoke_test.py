@@ -124,10 +124,8 @@ class KubernetesSmokeTest(unittest.TestCase):
             [sys.executable, _HERE / "limited_cluster.py", "0.0005",
              f"{port}:{listener.getsockname()[1]}"]))
         self.addCleanup(relay.kill)
-        near, over = self.enterContext(socket.socket()), tls_cluster.member.deadline()
-        while near.connect_ex(("127.0.0.1", port)) != 0:
-            self.assertFalse(over())
-            time.sleep(0.05)
+        near = self.enterContext(socket.socket())
+        tls_cluster.polling.until("the relay", lambda: near.connect_ex(("127.0.0.1", port)) == 0)
         far = self.enterContext(listener.accept()[0])
         for source, sink in [(near, far), (far, near)] * 20:
             began = time.monotonic()

@@ -13,6 +13,7 @@ rounds. Prints a Markdown table; exits with 1 if a request held the loop for mor
 import argparse
 import base64
 import concurrent.futures
+import contextlib
 import glob
 import http.client
 import math
@@ -248,7 +249,9 @@ def _largest(request):
 def _cpu_ms(pattern):
     total = 0
     for path in glob.glob(pattern):
-        with open(path, encoding="ascii") as file:
+        # A thread may end meanwhile.
+        with (contextlib.suppress(FileNotFoundError, ProcessLookupError),
+              open(path, encoding="ascii") as file):
             total += int(file.read().split()[0])
     return total / 1e6
 

@@ -10,11 +10,10 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from typing import Iterator
 
 import tls_cluster
-from tls_cluster import api, member
+from tls_cluster import api, member, polling
 
 import slow_device  # tls_cluster has put the harness on the path
 
@@ -111,16 +110,12 @@ def started(server: tls_cluster.Server, size: int, folder: str, delay_ms: float,
 
 
 def leader(members: list) -> member.Member:
-    over = member.deadline()
-    while not over():
-        for m in members:
-            with api.Client(m.endpoint) as client:
-                status = client.Status(api.StatusRequest(), wait_for_ready=True,
-                                       timeout=member.PATIENCE_SECONDS)
-            if status.leader == status.header.member_id:
-                return m
-        time.sleep(0.05)
-    raise TimeoutError("no member leads")
+    def leads(m: member.Member) -> bool:
+        with api.Client(m.endpoint) as client:
+            status = client.Status(api.StatusRequest(), wait_for_ready=True,
+                                   timeout=member.PATIENCE_SECONDS)
+        return status.leader == status.header.member_id
+    return polling.until("a leader", lambda: next(filter(leads, members), None))
 
 
 async def _copy_late(delay: float, source: asyncio.StreamReader,

@@ -24,6 +24,7 @@ sys.path.insert(0, str(_ROOT / "tests/e2e/harness"))
 import api           # noqa: E402
 import certificates  # noqa: E402
 import member        # noqa: E402
+import polling       # noqa: E402
 
 BENCH = os.environ.get("BENCH", str(_ROOT / "build/release/cmd/etcdd-bench/etcdd-bench"))
 _QUOTA_BYTES = 64 << 30
@@ -208,17 +209,14 @@ class TlsCluster:
             return page.read().decode()
 
     def leader(self) -> member.Member:
-        over = member.deadline()
-        while not over():
-            for m in filter(member.Member.alive, self.members):
-                try:
-                    status = self.status(m)
-                except grpc.RpcError:
-                    continue
-                if status.leader == status.header.member_id:
-                    return m
-            time.sleep(0.05)
-        raise TimeoutError("no member leads")
+        def leads(m: member.Member) -> bool:
+            try:
+                status = self.status(m)
+            except grpc.RpcError:
+                return False
+            return status.leader == status.header.member_id
+        return polling.until("a leader", lambda: next(
+            (m for m in self.members if m.alive() and leads(m)), None))
 
     def usage_when_idle(self, seconds_max: float) -> dict:
         """Waits until the members have finished what they put off; returns each one's Usage."""

@@ -23,6 +23,7 @@ _ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(_ROOT / "tests" / "e2e/harness"))
 
 import member  # noqa: E402
+import polling  # noqa: E402
 
 _BENCH = os.environ.get("BENCH", _ROOT / "build/release/cmd/etcdd-bench/etcdd-bench")
 _LONE = "--connections 1 --outstanding 1"
@@ -45,17 +46,23 @@ def _cpu_s(of):
     return time.clock_gettime(~of.process.pid << 3 | 2)
 
 
+def _count(report):
+    return report.get("ops") or report.get("events")
+
+
 def _run(at, words):
     """Returns the rate and the server's CPU for a request. It waits for the work that the server
     has put off, which would otherwise slow the other server's turn."""
     began_cpu_s = _cpu_s(at)
-    report = json.loads(subprocess.check_output(
-        [_BENCH, *words.split(), "--keys", "100000", "--endpoint", at.endpoint, "--json"]))
+    command = [_BENCH, *words.split(), "--endpoint", at.endpoint, "--json"]
+    # On a busy machine, a short turn may end before the first answer.
+    report = polling.until("an answer", lambda: json.loads(subprocess.check_output(command)),
+                           holds=_count)
     over, before = member.deadline(10), -math.inf
     while (cpu_s := _cpu_s(at)) - before > _REST_STEP_SECONDS / 10 and not over():
         before = cpu_s
         time.sleep(_REST_STEP_SECONDS)
-    return report["rate"], (cpu_s - began_cpu_s) / (report.get("ops") or report["events"])
+    return report["rate"], (cpu_s - began_cpu_s) / _count(report)
 
 
 def _turn(old, new, words, old_first):
@@ -88,6 +95,7 @@ def main():
     parser.add_argument("--turns", type=int, default=17, help="[%(default)s]")
     parser.add_argument("--seconds", type=float, default=0.3, help="of a turn [%(default)s]")
     parser.add_argument("--rows", default=",".join(_ROWS), help="[%(default)s]")
+    parser.add_argument("--keys", type=int, default=100_000, help="[%(default)s]")
     parser.add_argument("programs", nargs=2, metavar="PROGRAM")
     args = parser.parse_args()
     if args.turns < _TURNS_MIN:
@@ -98,11 +106,11 @@ def main():
                for program in args.programs]
     try:
         for m in members:
-            _run(m.start(), "load --outstanding 1000")
+            _run(m.start(), f"load --keys {args.keys} --outstanding 1000")
         print("| request | rate | server CPU a request | worse by more than 5 %: rate / CPU |")
         print("|---|---|---|---|")
         for name in args.rows.split(","):
-            words = f"{_ROWS[name]} --warmup 0 --seconds {args.seconds}"
+            words = f"{_ROWS[name]} --keys {args.keys} --warmup 0 --seconds {args.seconds}"
             turns = [_turn(*members, words, turn % 2 == 0) for turn in range(args.turns)]
             print(_row(name, *zip(*turns)), flush=True)
     finally:

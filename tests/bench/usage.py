@@ -20,6 +20,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import api                                   # noqa: E402
 import member                                # noqa: E402
+import polling                               # noqa: E402
 from http_pages import fetch                 # noqa: E402
 from process_memory import anonymous_bytes   # noqa: E402
 from usage_case import call                  # noqa: E402
@@ -47,7 +48,8 @@ def load(client: api.Client, keys: int) -> None:
 def cpu_seconds(pid: int) -> float:
     nanoseconds = 0
     for path in glob.glob(f"/proc/{pid}/task/*/schedstat"):
-        with contextlib.suppress(FileNotFoundError), open(path, encoding="ascii") as file:
+        with (contextlib.suppress(FileNotFoundError, ProcessLookupError),
+              open(path, encoding="ascii") as file):
             nanoseconds += int(file.read().split()[0])
     return nanoseconds / 1e9
 
@@ -109,21 +111,24 @@ def measure_tenants(options: argparse.Namespace) -> None:
         def p99_us() -> float:
             took = latencies_us(lambda: client.put(b"/quiet/k", b"v" * 256), options.seconds)
             return statistics.quantiles(took, n=100)[98]
+
+        def refused() -> float:
+            page = fetch(m.port, "/metrics")[2]
+            count = page.partition('etcdd_quota_refusals_total{prefix="k"} ')[2]
+            return float(count.split()[0]) if count else 0
         alone = p99_us()
         with subprocess.Popen(
                 [options.bench, "--endpoint", m.endpoint, "--op", "put", "--keys", "100000000",
                  "--outstanding", "64", "--seconds", str(options.seconds + 60)],
                 stdout=subprocess.DEVNULL) as flood:
-            time.sleep(1)
+            polling.until("a refusal of the other tenant", refused)
             beside = p99_us()
             has_lasted = flood.poll() is None
             flood.terminate()
-        page = fetch(m.port, "/metrics")[2]
-        refusals = float(page.split('etcdd_quota_refusals_total{prefix="k"} ')[1].split()[0])
-        if not has_lasted or refusals == 0:
+        if not has_lasted:
             sys.exit("the other tenant did not write against its quota all the time")
         print(f"\np99 of a tenant's puts: {alone:.0f} us alone, {beside:.0f} us while "
-              f"{refusals:.0f} puts of another were refused")
+              f"{refused():.0f} puts of another were refused")
 
 
 def main() -> None:

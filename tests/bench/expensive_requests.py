@@ -133,13 +133,19 @@ def _lone(args, operation, until):
          args.endpoint, "--json"], stdout=subprocess.PIPE, text=True)
 
 
+def _put_anew(m):
+    """A connection that was refused would fail all calls for ten seconds."""
+    with api.Client(m.endpoint) as client:
+        return client.put(b"ready", b"")
+
+
 def _round(args, program, kind):
     """Seconds that the request took, and milliseconds of the longest get and put meanwhile."""
     m = member.Member(*_FLAGS, program=program).launch()
     args.endpoint = m.endpoint
     try:
+        polling.until("a put", lambda: _put_anew(m), ignored=grpc.RpcError)
         with api.Client(m.endpoint, timeout_seconds=_TIMEOUT_SECONDS) as client:
-            polling.until("a put", lambda: client.put(b"ready", b""), ignored=grpc.RpcError)
             _prepare(client, args, kind)
             subprocess.run([args.bench, "load", "--keys", "1", "--endpoint", m.endpoint, "--json"],
                            check=True, capture_output=True)

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "server/base/text/host_port.h"
 #include "server/config/config.h"
 #include "server/health/diagnosis.h"
 #include "server/health/report_texts.h"
@@ -35,11 +36,10 @@ std::optional<PeerAddress> PeerAddressOf(const v1::MemberOverview& member) {
   if (member.peer_urls().empty()) return std::nullopt;
   absl::string_view url = member.peer_urls(0);
   const bool is_tcp = absl::ConsumePrefix(&url, "http://") || absl::ConsumePrefix(&url, "https://");
-  const size_t colon = url.rfind(':');
-  if (!is_tcp || colon == absl::string_view::npos) return std::nullopt;
-  PeerAddress address{
-      std::string(absl::StripSuffix(absl::StripPrefix(url.substr(0, colon), "["), "]")),
-      std::string(url.substr(colon + 1))};
+  const base::HostPort parts =
+      base::SplitHostPort({url.data(), url.size()}, base::PortIs::kExpected);
+  if (!is_tcp || !parts.port.has_value()) return std::nullopt;
+  PeerAddress address{std::string(base::WithoutBrackets(parts.host)), std::string(*parts.port)};
   const auto is_plain = [](char c) {
     return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("-_.:", c);
   };

@@ -37,7 +37,6 @@ class Report {
   // Once, last. `is_applied`: the writes were begun.
   void End(bool is_applied) const;
 
-  uint64_t written() const { return written_; }
   uint64_t failed() const { return failed_; }
 
  private:

@@ -27,8 +27,9 @@ struct RawField {
   std::string_view content;  // of a field with a length
 };
 
-// False: the library refuses it. The end of a group counts as a field.
-bool TakeRawField(std::string_view* in, int levels_left, RawField* field) {
+// Of a group it takes only the tag that starts or ends it.
+// Not inlined: its variables would be on the stack once for each level of groups.
+[[gnu::noinline]] bool TakeTagAndValue(std::string_view* in, RawField* field) {
   const size_t size = in->size();
   const std::optional<uint64_t> tag = base::TakeVarint(in);
   const size_t after_tag = in->size();
@@ -36,16 +37,20 @@ bool TakeRawField(std::string_view* in, int levels_left, RawField* field) {
   field->tag = static_cast<uint32_t>(*tag);
   base::Field taken;
   if (!base::TakeFieldAfterTag(field->tag, in, &taken) || taken.number == 0) return false;
-  if (taken.is_bytes()) {
-    field->length_bytes = after_tag - in->size() - taken.content.size();
-    field->content = taken.content;
-    return field->length_bytes <= kTagOrLengthBytesMax;
-  }
-  if (taken.type() != base::WireType::kStartGroup) return true;
+  if (!taken.is_bytes()) return true;
+  field->length_bytes = after_tag - in->size() - taken.content.size();
+  field->content = taken.content;
+  return field->length_bytes <= kTagOrLengthBytesMax;
+}
+
+// False: the library refuses it. The end of a group counts as a field.
+bool TakeRawField(std::string_view* in, int levels_left, RawField* field) {
+  if (!TakeTagAndValue(in, field)) return false;
+  if (Wire::GetTagWireType(field->tag) != Wire::WIRETYPE_START_GROUP) return true;
   // Not SkipGroup: the library's limits hold for each field inside, too.
   for (RawField inner; levels_left > 0 && TakeRawField(in, levels_left - 1, &inner);) {
     if (Wire::GetTagWireType(inner.tag) != Wire::WIRETYPE_END_GROUP) continue;
-    return inner.tag >> 3 == taken.number;
+    return Wire::GetTagFieldNumber(inner.tag) == Wire::GetTagFieldNumber(field->tag);
   }
   return false;
 }

@@ -1,7 +1,8 @@
 #pragma once
 
-// Splits a protobuf message into its fields: tags, wire types, varints, lengths and groups. Readers
-// that are written by hand build on it, so that they find the same fields in the same bytes.
+// Splits a protobuf message into its fields: tags, wire types, varints, lengths and groups.
+// Parsing, authorization and apply build on it, so that they find the same fields in the same
+// request.
 //
 // It refuses only bytes that cannot be split. Which field numbers and groups are valid differs
 // between etcd's releases, the protobuf library and our files, so each reader adds that rule.

@@ -1,6 +1,5 @@
 #include "server/health/advice.h"
 
-
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"

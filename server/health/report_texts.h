@@ -1,7 +1,7 @@
 #pragma once
 
 // What a condition tells only in words. It may come from a member of any release, and the message
-// has no field for these facts. So the words must never change, and no other file reads them.
+// has no field for these facts. So the words must never change, and only this file decides by them.
 //
 // Pure functions.
 

@@ -385,7 +385,11 @@ TEST(RestorePlanTest, AStepOutOfOrderAbortsTheCommand) {
   EXPECT_DEATH(take(kStop), "HasRecord");
   facts.machines[0].phase = RestorePhase::kSwitched;
   EXPECT_DEATH(take(kGiveUp), "HasOldDataInPlace");
+  EXPECT_DEATH(take(kStart), "IsSwitchedOrRemoved");
+  EXPECT_DEATH(take(kForget), "any_has_served");
   take(kSwitchBack);
+  facts.machines[1].has_served = true;
+  EXPECT_DEATH(take(kSwitchBack), "any_has_served");
   facts.machines[0].has_served = true;
   EXPECT_DEATH(take(kSwitchBack), "has_served");
 }

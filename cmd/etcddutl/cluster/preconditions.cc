@@ -22,6 +22,9 @@ bool OthersHaveQuorum(const Facts& facts, const Machine& m, bool is_removal) {
 }
 
 bool HasOldDataInPlace(const RestoreMachine& m) { return m.phase <= RestorePhase::kRecorded; }
+bool IsSwitchedOrRemoved(const RestoreMachine& m) {
+  return m.is_removed || m.phase == RestorePhase::kSwitched;
+}
 
 // Each member's machine must answer. A removed one takes part only if it answers.
 template <typename Predicate>
@@ -53,11 +56,20 @@ void AssertForMachine(const RestoreFacts& facts, RestoreAction action, const Res
       ETCDD_CHECK(!any_has_served);
       ETCDD_CHECK(HoldsForAll(facts, [](const M& each) { return each.HasRecord(); }));
       break;
-    case kStart:
+    case kStart:  // the way back ends once a member serves
       ETCDD_CHECK(m.phase == RestorePhase::kSwitched);
+      ETCDD_CHECK(any_has_served || HoldsForAll(facts, IsSwitchedOrRemoved));
+      break;
+    case kFinish:
+    case kFinishStale:
+      ETCDD_CHECK(IsSwitchedOrRemoved(m));
+      break;
+    case kForget:
+      ETCDD_CHECK(any_has_served);
       break;
     case kSwitchBack:
       ETCDD_CHECK(m.has_stage && !m.runs && !m.has_served);
+      ETCDD_CHECK(!any_has_served || m.phase == RestorePhase::kSwitching);
       break;
     case kDiscard:
     case kGiveUp:

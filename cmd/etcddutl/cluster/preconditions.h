@@ -1,6 +1,6 @@
 #pragma once
 
-// What must hold right before a step stops a member, removes it, or moves or deletes its data.
+// What must hold right before a step that can cost the quorum, the data or the way back.
 // The planners keep these rules, so a broken one is our own mistake. The command then aborts
 // before the step, and the machines stay as after any other interruption.
 //

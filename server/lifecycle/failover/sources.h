@@ -2,14 +2,15 @@
 
 // Compares a failover with the other sources of the cluster's data: the peers and the archive.
 //
-// The rule: a failover gives up only the writes that its plan has seen, and its new revision stays
-// well above every revision that a source shows.
+// The rule: the operator gives up the writes that the plan has seen. If a source shows later writes
+// before the member serves, the member refuses, unless the operator has given those up too.
+// A source that does not answer cannot be checked; ReuseAfter says what that may cost.
 //
-// 1. The plan asks the sources, and NoteSources writes their answers into the record. The operator
-//    accepts that loss by going on.
+// 1. The plan asks the sources, and NoteSources writes their answers into the record.
+//    CheckNoOtherCluster refuses if one of them knows of another failover.
 // 2. The bump puts the new revision at least half of --bump-revision above those answers.
-// 3. The first start asks again, since the old cluster may have gone on meanwhile. CheckNothingNew
-//    refuses if a source has newer writes, or has come close to the new revision.
+// 3. The old cluster may go on meanwhile. So wherever the first start asks a source again,
+//    CheckNothingNew refuses if it has newer writes, or has come close to the new revision.
 //
 // Pure functions.
 
@@ -30,9 +31,9 @@ bool IsRelated(const FailoverRecord& own, const SurveyedPeer& peer);
 // those of this member's cluster.
 bool HasBegunAnew(const FailoverRecord& own, const SurveyedPeer& peer);
 
-// Raises the record's term, highest revision and seen entries to what the sources show. Terms and
-// revisions count from every related cluster, since clients may have seen them. Raft indexes can
-// be compared only within the member's own history.
+// Notes the newest term, revision and entries that the sources show. Terms and revisions count from
+// every related cluster, since clients may have seen them. Raft indexes can be compared only within
+// the member's own history.
 void NoteSources(const Survey& peers, const ArchivedHistory& archive, FailoverRecord* record);
 
 // Whether each other member of the former cluster has told its revision. One without data cannot

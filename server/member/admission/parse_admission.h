@@ -9,8 +9,9 @@
 // cached values make way, but not for the pool, so that it gets no other request refused.
 //
 // A booking may last as long as its client's link is slow. So clients that hold one already get
-// more only within a quarter; beyond it they wait for their own, without a timeout. Narrow, wide
-// and large Txns have a lane each, so none waits behind a larger kind.
+// more only within a quarter; beyond it they wait for their own. That wait times out only if
+// another Txn of the lane finds no memory for the whole timeout. Narrow, wide and large Txns have
+// a lane each, so none waits behind a larger kind.
 //
 // Apply parses a wide Txn again. A large one waits while apply does that for an earlier one. It
 // waits for the earlier one's commit only if the two do not fit together.

@@ -90,6 +90,7 @@ help:
 	@echo 'make test      the core suite: raft, storage, a short simulation, real members'
 	@echo 'make test-all  the core suite, then the other short tests; needs no Docker or Go'
 	@echo 'make test-long the integration suite: Docker, etcd, earlier releases, many faults'
+	@echo 'make test-slow hours: the long forms of tests, and the commands of most manual pages'
 	@echo 'make image     the container image etcdd:$(VERSION)'
 	@echo 'make lint      the usual linters on newer files'
 	@echo 'make compile-commands  compile_commands.json with every source, for clangd'
@@ -331,8 +332,9 @@ test-outside-ci: build
 	$(MAKE) --no-print-directory --keep-going -j1 test-slow test-ecosystem mutation test-in-arm64 \
 	  test-robustness test-kubernetes test-dist test-guests compile-alone
 
-# The long forms of tests, and tests that depend on the machine's speed.
+# The long forms of tests, tests that depend on the machine's speed, and most pages of the manual.
 test-slow: build deps-go
+	tests/e2e/prepare.sh
 	@$(REPORT) release '-L slow'
 
 # More programs that people run on etcd; installs them.

@@ -65,8 +65,10 @@ class ScriptsTest(ScriptCase):
         self.assertRegex(printed, rf"{_FIGURE} us alone, {_FIGURE} us while [1-9]\d* puts")
 
 
-@unittest.skipUnless(os.geteuid() == 0 and os.path.exists("/dev/loop-control"),
-                     "needs root and loop devices")
+@unittest.skipUnless(os.access("/dev/loop-control", os.W_OK) and
+                     any(os.access(f"/sys/fs/cgroup/{name}", os.W_OK)
+                         for name in ("cgroup.subtree_control", "blkio")),
+                     "needs root, loop devices and writable cgroups")
 class WriteWindowTest(ScriptCase):
     def test_write_window(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())

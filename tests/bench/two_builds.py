@@ -53,11 +53,17 @@ def _count(report):
 def _run(at, words):
     """Returns the rate and the server's CPU for a request. It waits for the work that the server
     has put off, which would otherwise slow the other server's turn."""
-    began_cpu_s = _cpu_s(at)
     command = [_BENCH, *words.split(), "--endpoint", at.endpoint, "--json"]
-    # On a busy machine, a short turn may end before the first answer.
-    report = polling.until("an answer", lambda: json.loads(subprocess.check_output(command)),
-                           holds=_count)
+
+    def attempt():
+        began_cpu_s = _cpu_s(at)
+        report = json.loads(subprocess.check_output(command))
+        if _count(report):
+            return began_cpu_s, report
+        # On a busy machine, a short turn may end before the first answer.
+        print(f"no answer from {at.endpoint} in a turn, which is repeated", file=sys.stderr)
+        return None
+    began_cpu_s, report = polling.until("an answer", attempt)
     over, before = member.deadline(10), -math.inf
     while (cpu_s := _cpu_s(at)) - before > _REST_STEP_SECONDS / 10 and not over():
         before = cpu_s

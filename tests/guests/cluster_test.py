@@ -1,7 +1,9 @@
 """The README's cluster on three fresh machines, with its backup on NFS."""
 
 import debian_packages
+import guest
 import guest_case
+from archived import await_archived, listed_by
 
 _SECURITY = "docs/security.md"
 _APPLY = "etcddutl cluster apply"
@@ -74,7 +76,8 @@ class ClusterTest(guest_case.GuestTest):
         desk, (m1, m2, _) = self.desk, self.machines
         revision = int(desk.insist(
             "etcdctl put greeting mistake -w fields 2>/dev/null | grep Revision").split()[-1])
-        m1.insist(f"{_LIST} | grep 'to revision {revision} '")
+        await_archived(listed_by(m1.insist, _LIST), revision, exactly=True,
+                       seconds=guest.PATIENCE_SECONDS, pause_seconds=2)
         restore = f"etcddutl cluster restore --revision {revision - 1}"
         desk.do(f"{restore} >said 2>&1 & until grep '^Restore revision' said; do "
                 "kill -0 $! || { cat said; exit 1; }; sleep 0.1; done; kill -9 $!")

@@ -10,6 +10,7 @@ import time
 
 import guest_image
 import member
+import polling
 from manual import machine
 
 # An emulated machine is 10 to 25 times slower than its host, and the host may be busy.
@@ -62,11 +63,8 @@ class Shell:
 
     def insist(self, command, seconds=PATIENCE_SECONDS):
         """Repeats a command until it succeeds, and returns its output."""
-        over = member.deadline(seconds)
-        while (result := self.run(command))[0] != 0:
-            assert not over(), f"{self.name}: never succeeds: {command}\n{result[1]}"
-            time.sleep(3)
-        return result[1]
+        return polling.until(f"{self.name}: {command}", lambda: self.run(command), seconds,
+                             holds=lambda result: result[0] == 0, pause_seconds=3)[1]
 
 
 class Guest(Shell):

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import api
 import case
 import member
+import polling
 from chaos_case import STEADY_TICKS
 from etcdctl import Etcdctl, Result
 from etcdctl_auth_test import AuthScript, tls_sides
@@ -104,10 +105,9 @@ class ClusterScript(Script):
 
     def catch_up(self):
         """Waits until all members have applied the last change: status and lists are local."""
-        over = member.deadline()
         for endpoint in self.ctl.endpoint.split(","):
-            while (result := Etcdctl(endpoint).run("get", "k")).code != 0:
-                assert not over(), result.err
+            polling.until(f"a read at {endpoint}", lambda at=endpoint: Etcdctl(at).run("get", "k"),
+                          holds=lambda result: result.code == 0)
 
     def everything(self):
         self.run("put", "k", "v")

@@ -10,6 +10,7 @@ import grpc
 
 import api
 import member
+import polling
 from case import MemberTest
 from http_pages import fetch, metric
 
@@ -133,9 +134,7 @@ class HttpTest(MemberTest):
         revision = client.delete(b"big", range_end=b"bih").header.revision
         client.compact(revision)
         # The space comes back in the background, soon after the compaction.
-        expired = member.deadline()
-        while client.status().dbSize > 1 << 20:
-            self.assertFalse(expired(), "the space of what was compacted does not come back")
+        polling.until("the compacted space is free", lambda: client.status().dbSize <= 1 << 20)
         member_id = client.alarm().alarms[0].memberID
         client.alarm(action=2, member=member_id, alarm=1)
         for i in range(4):

@@ -147,12 +147,9 @@ class SlowRequestTest(MemberTest):
         self.assertNotIn("request stats", m.messages())
 
     def stats_of(self, m, method):
-        over = member.deadline()
-        while not over():
-            for line in m.log():
-                if line["msg"] == "request stats" and line["response type"] == method:
-                    return line
-        self.fail(f"nothing about {method}")
+        return polling.until(f"a line about {method}", lambda: [
+            line for line in m.log()
+            if line["msg"] == "request stats" and line["response type"] == method])[0]
 
 
 class SystemdTest(MemberTest):

@@ -13,6 +13,7 @@ import backup_case
 import logins
 import member
 import restore_case
+from archived import await_archived, listed_by
 from restore_case import pairs, revision_of
 
 
@@ -181,8 +182,7 @@ class TimelinesTest(RestoreCase):
         client = self.client(original.start())
         copy = self.archiving("--force-new-cluster", data_dir=self.path("copy"))
         client.put(b"k", b"original")
-        self.until("the original's write", lambda: any(
-            one["restorable"][-1]["to"]["revision"] == 2 for one in self.timelines()))
+        await_archived(listed_by(self.tool, "backup", "list", self.url), 2, exactly=True)
         self.client(copy).put(b"k", b"copy")
         copy.terminate()
         self.assertIn("several clusters", self.refused())

@@ -7,7 +7,6 @@ import re
 import shutil
 import tempfile
 import threading
-import time
 import unittest
 
 import grpc
@@ -15,6 +14,7 @@ import grpc
 import api
 import certificates
 import member
+import polling
 from case import MemberTest
 from chaos_case import STEADY_TICKS
 
@@ -113,11 +113,12 @@ class TlsRotationTest(MemberTest):
     def go_on(self, clients):
         """Waits until all have made requests with the files as they are now."""
         marks = [client.done + REQUESTS for client in clients]
-        over = member.deadline()
-        while any(client.done < mark for client, mark in zip(clients, marks)):
-            time.sleep(0.02)
-            self.assertFalse(over(), "requests hang")
+
+        def have_gone_on():
+            is_done = all(client.done >= mark for client, mark in zip(clients, marks))
             self.assertEqual([client.failures for client in clients], [[] for _ in clients])
+            return is_done
+        polling.until("more requests of each client", have_gone_on, pause_seconds=0.02)
 
     def follower(self, cluster, identity):
         """A member whose end is none of a leader."""

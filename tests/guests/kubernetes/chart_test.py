@@ -5,7 +5,6 @@ import dataclasses
 import functools
 import os
 import pathlib
-import re
 
 import yaml
 
@@ -19,6 +18,7 @@ import member
 import node
 import node_case
 import pods
+from archived import await_archived, listed_by
 from manual import page
 from node_case import until
 
@@ -163,13 +163,11 @@ class ChartTest(node_case.NodeTest):
         clients.check_writes(self.writer, self.pods()[2], self.find)
 
     def restore(self):
-        def archived():
-            listed = self.desk.insist(
-                "kubectl exec etcd-0 -- etcddutl backup list file:///backups/etcd")
-            return max(map(int, re.findall(r"to revision (\d+)", listed)), default=0)
+        listed = listed_by(self.desk.insist,
+                           "kubectl exec etcd-0 -- etcddutl backup list file:///backups/etcd")
         self.writer.stop()
         last, before = self.writer.acknowledged()[-1], self.member_ids()
-        until("all writes in the archive", lambda: archived() >= last.revision)
+        await_archived(listed, last.revision, seconds=guest.PATIENCE_SECONDS, pause_seconds=2)
         for name in "efg":
             self.add_volume(name)
         self.follow(self.below("Restore"), self.desk)

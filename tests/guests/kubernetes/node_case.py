@@ -13,6 +13,7 @@ import image_registry
 import kube
 import member
 import node
+import polling
 from manual import machine, page, reader
 
 # The tools' default timeouts are too short for an emulated machine on a busy host.
@@ -20,11 +21,7 @@ _TIMED_OUT = re.compile("deadline exceeded|timed out")
 
 
 def until(what, condition):
-    over = member.deadline(guest.PATIENCE_SECONDS)
-    while not (value := condition()):
-        assert not over(), f"waited in vain for {what}"
-        time.sleep(2)
-    return value
+    return polling.until(what, condition, guest.PATIENCE_SECONDS, pause_seconds=2)
 
 
 class NodeTest(unittest.TestCase):

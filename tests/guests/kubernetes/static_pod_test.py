@@ -8,11 +8,13 @@ import yaml
 
 import backup_case
 import certificates
+import guest
 import image
 import kube
 import member
 import node
 import node_case
+from archived import await_archived, listed_by
 from manual import machine, reader
 from manual.kubeadm_steps import ARCHIVE, ETCD_IMAGE, OTHER_PODS, KubeadmSteps
 from node_case import until
@@ -132,12 +134,8 @@ class SingleNodeTest(StaticPodTest):
 
     def await_archive(self):
         revision = self.revision()
-
-        def has_it():
-            listed = self.node.insist(f"etcddutl backup list file://{ARCHIVE} -w json")
-            return any(span["to"]["revision"] >= revision
-                       for one in json.loads(listed)["timelines"] for span in one["restorable"])
-        until(f"revision {revision} in the archive", has_it)
+        await_archived(listed_by(self.node.insist, f"etcddutl backup list file://{ARCHIVE}"),
+                       revision, seconds=guest.PATIENCE_SECONDS, pause_seconds=2)
         return revision
 
     def migrate(self):

@@ -208,9 +208,8 @@ class PageTest(unittest.TestCase):
         get = f"etcdctl get --print-value-only {key}"
         if endpoint:
             get = f"ETCDCTL_ENDPOINTS={endpoint} {get}"
-        over = member.deadline()
-        while (result := m.run(get))[0] != 0 and not over():
-            time.sleep(0.1)
+        result = polling.until(get, lambda: m.run(get), holds=lambda result: result[0] == 0,
+                               pause_seconds=0.1)
         self.assertEqual(result[1].splitlines()[-1:], [value])  # after warnings about retries
 
 

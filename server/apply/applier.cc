@@ -22,6 +22,7 @@
 #include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/threads/arenas.h"
 #include "server/base/threads/loop_arena.h"
 #include "server/base/threads/pausable_work.h"
 #include "server/health/advice.h"
@@ -47,6 +48,11 @@ ApplyResult Long() {
 // Without the loop's limits, as in a replay, nothing is suspended.
 bool IsWide(const InternalRequest& request, const ApplierParts& parts) {
   return request.kind == RequestKind::kTxn && parts.changes_at_once_max && IsWideTxn(request.body);
+}
+
+uint64_t ArenaBytes(const ParsedRequest& txn) {
+  const google::protobuf::Arena* const arena = txn.message->GetArena();
+  return arena == nullptr ? 0 : arena->SpaceAllocated();
 }
 
 // As PausableWork::Await, for a step that takes memory for each operation of a wide Txn.
@@ -103,11 +109,15 @@ ApplyResult Applier::ApplyRequest(const InternalRequest& request, LogPosition po
       request.kind >= RequestKind::kTxn && release().level <= membership::kEtcd36;
   std::optional<ParsedRequest> read;
   const auto parse = [&] { read = ReadRequest(request.kind, request.body, of_old_etcd); };
+  const auto parse_wide = [&] {
+    parse();
+    if (read && ArenaBytes(*read) > kFreshMemoryTxnBytes) base::ReturnFreedMemory();
+  };
   if (!IsWide(request, parts_)) {
     parse();
   } else if (position.work == nullptr) {
     return Long();
-  } else if (!AwaitWide(position.work, parse)) {
+  } else if (!AwaitWide(position.work, parse_wide)) {
     return Refuse(ApiError(ErrorId::kStopped));
   }
   if (!read) {

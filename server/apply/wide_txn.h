@@ -14,6 +14,10 @@ namespace etcdd::apply {
 // A Txn with more operations and compares is wide. Without nesting, it has at most 384 by default.
 inline constexpr size_t kNarrowTxnPartsMax = 2048;
 
+// For a Txn that takes more, the allocator returns what is free. What an earlier one has freed has
+// other sizes than what is allocated next, so little would be reused.
+inline constexpr size_t kFreshMemoryTxnBytes = 16 << 20;
+
 // Takes microseconds. A long Txn that no encoder would write counts as wide too.
 bool IsWideTxn(std::string_view body);
 

@@ -6,6 +6,7 @@
 
 #include "proto/parse_request.h"
 #include "server/apply/request_reader.h"
+#include "server/apply/wide_txn.h"
 #include "server/base/status_macros.h"
 #include "server/base/threads/arenas.h"
 #include "server/base/threads/loop_arena.h"
@@ -22,9 +23,6 @@ using Stage = server::ParseAdmission::Stage;
 
 // A Txn that takes more is checked before it is built too, so that an invalid one takes nothing.
 constexpr uint64_t kUncheckedTxnBytesMax = 16 << 20;
-// Before a Txn takes more, the allocator returns what is free, if memory is short. What a large Txn
-// has freed has other sizes than what is allocated next, so little would be reused.
-constexpr uint64_t kLargeTxnBytes = 16 << 20;
 
 }  // namespace
 
@@ -36,9 +34,7 @@ class WideTxnQueue::Parsed {
 
   bool writes() const { return cost_.writes; }
   bool has_trial() const { return cost_.writes && cost_.reads; }
-  bool needs_freed_memory() const {
-    return booking_->is_tight() && cost_.peak_bytes > kLargeTxnBytes;
-  }
+  bool needs_freed_memory() const { return cost_.peak_bytes > apply::kFreshMemoryTxnBytes; }
   // On the worker.
   absl::Status Read(std::string_view body, int ops_max, uint64_t bytes_max) {
     if (needs_freed_memory()) base::ReturnFreedMemory();

@@ -28,8 +28,7 @@ ParseAdmission::Booking::Booking(ParseAdmission* admission, Lane* lane,
       lane_(lane),
       owner_(base::MemoryOwner::Share(permit.reserved.owner())),
       bytes_(Positive(permit.reserved.bytes())),
-      is_first_(owner_ == nullptr || !lane->bookings.contains(owner_.get())),
-      is_tight_(bytes_ > admission->Room() / 8) {
+      is_first_(owner_ == nullptr || !lane->bookings.contains(owner_.get())) {
   permit.reserved.Set(0);
   ++lane_->bookings[owner_.get()];
   lane_->bytes += bytes_;

@@ -59,8 +59,6 @@ class ParseAdmission {
     Booking& operator=(const Booking&) = delete;
 
     void MoveTo(Stage stage);
-    // Whether the member has too little memory to keep what this Txn frees.
-    bool is_tight() const { return is_tight_; }
 
    private:
     ParseAdmission* const admission_;
@@ -69,7 +67,6 @@ class ParseAdmission {
     const std::shared_ptr<base::MemoryOwner> owner_;
     const uint64_t bytes_;
     const bool is_first_;  // its owner held no other in the lane
-    const bool is_tight_;
     Stage stage_ = Stage::kPreparing;
   };
   using OnBooking = absl::AnyInvocable<void(absl::StatusOr<std::shared_ptr<Booking>> booking)>;

@@ -82,9 +82,7 @@ TEST_F(ParseAdmissionTest, TheLargestTxnsShareACommitIfBothFit) {
   clients_.open_bytes_max = 4000 * kMB;
   const TxnPointer first = Ask(50 * kMB);
   first->booking->MoveTo(Stage::kProposed);
-  const TxnPointer second = Ask(50 * kMB);
-  ASSERT_NE(second->booking, nullptr);
-  EXPECT_FALSE(second->booking->is_tight());
+  EXPECT_NE(Ask(50 * kMB)->booking, nullptr);
 }
 
 TEST_F(ParseAdmissionTest, AWideTxnDoesNotWaitBehindLargeOnes) {

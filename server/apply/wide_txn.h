@@ -15,7 +15,8 @@ namespace etcdd::apply {
 inline constexpr size_t kNarrowTxnPartsMax = 2048;
 
 // For a Txn that takes more, the allocator returns what is free. What an earlier one has freed has
-// other sizes than what is allocated next, so little would be reused.
+// other sizes than what is allocated next, so little would be reused. Apply has no estimate, and
+// counts only the parsed request.
 inline constexpr size_t kFreshMemoryTxnBytes = 16 << 20;
 
 // Takes microseconds. A long Txn that no encoder would write counts as wide too.

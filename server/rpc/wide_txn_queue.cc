@@ -37,11 +37,11 @@ class WideTxnQueue::Parsed {
   bool needs_freed_memory() const { return cost_.peak_bytes > apply::kFreshMemoryTxnBytes; }
   // On the worker.
   absl::Status Read(std::string_view body, int ops_max, uint64_t bytes_max) {
-    if (needs_freed_memory()) base::ReturnFreedMemory();
     const base::InLoopArena in_loop_arena;
     if (cost_.parsed_bytes > kUncheckedTxnBytesMax) {
       ETCDD_RETURN_IF_ERROR(CheckTxnBytes(body, ops_max));
     }
+    if (needs_freed_memory()) base::ReturnFreedMemory();
     txn_ = apply::NewWideTxn();
     if (!proto::ParseRequest(body, txn_.get())) return MalformedRequest();
     ETCDD_RETURN_IF_ERROR(CheckTxn(*txn_, ops_max));

@@ -1,6 +1,6 @@
 #!/bin/bash
-# prepare.sh: builds and fetches what the tests with the labels long and docker need, so that no
-# test waits for a compiler. It needs `make deps-test deps-go`, but no build of etcdd, and takes
+# prepare.sh: builds and fetches what the tests with the labels long, docker and slow need, so that
+# no test waits for a compiler. It needs `make deps-test deps-go`, but no build of etcdd, and takes
 # seconds when all is there.
 set -euo pipefail
 

@@ -129,7 +129,7 @@ AdmissionQueue::Decision ParseAdmission::Decide(const Lane& lane,
     if (is_reading && (&lane != &large_ || LargeOnesAwaitClients())) return {Turn::kSkipOwner};
     return {Turn::kAllWait, /*lacks_memory=*/true};
   }
-  // Freed memory of the Txn before still counts for the kernel, but the next one reuses it.
+  // Freed memory of the Txn before still counts for the kernel. The next one reuses or returns it.
   const bool fits_beside_caches =
       evictable_ == 0 || needed + evictable_ <= Room() ||
       txn.bytes <= Positive(clients_->resident_bytes_max - clients_->held());

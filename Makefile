@@ -51,6 +51,9 @@ ROBUSTNESS ?= --seeds 1-200
 REPORT = python3 -B tests/report/report.py
 OF_PROCESSES = e2e|conformance|bench-smoke
 NOT_SHORT = long|docker|slow|ecosystem|mutation|guests
+# The tests that .ci/run leaves out.
+OUTSIDE_CI = test-slow test-ecosystem mutation test-in-arm64 test-robustness test-kubernetes \
+             test-dist test-guests compile-alone
 # The plugin of today or the program of Debian 12, whichever is there.
 COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || \
             echo docker-compose) -f docker/compose.yaml
@@ -267,7 +270,7 @@ image: $(if $(ON_DEBIAN),bundle)
 	$(call build_image,$(if $(ON_DEBIAN),build/image/etcdd-*.tar.gz))
 
 new-release:
-	python3 -B packaging/new_release.py $(NEW_VERSION)
+	python3 -B packaging/new_release.py '$(NEW_VERSION)' $(OUTSIDE_CI)
 
 # It uses containers on Debian too, so that a maintainer and GitHub build with the same tools.
 # Docker's cache could hold packages without their security updates.
@@ -327,10 +330,9 @@ lint-workflows: deps-go
 compile-alone: deps-test compile-commands
 	python3 -B tests/tidy/lint.py --jobs $(JOBS) --compile-all-alone
 
-# The tests that .ci/run leaves out. A part that fails does not stop the others.
+# A part that fails does not stop the others.
 test-outside-ci: build
-	$(MAKE) --no-print-directory --keep-going -j1 test-slow test-ecosystem mutation test-in-arm64 \
-	  test-robustness test-kubernetes test-dist test-guests compile-alone
+	$(MAKE) --no-print-directory --keep-going -j1 $(OUTSIDE_CI)
 
 # The long forms of tests, tests that depend on the machine's speed, and most pages of the manual.
 test-slow: build deps-go

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """make new-release NEW_VERSION=X.Y.Z: sets the version, tests, builds and tags a release. It never
-pushes. After a failure, run it again: it skips the steps that have passed on the same commit."""
+pushes. After a failure or an interruption, run it again: it skips the tests that have passed."""
 
 import filecmp
+import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -13,6 +15,10 @@ from pathlib import Path
 from set_version import ROOT, numbers, set_version
 
 WORK = ROOT / "build/new-release"
+# What has passed: a file for each part, `tests` with ctest's tests, and the `commit` that was tested.
+PASSED = WORK / "passed"
+# A change of these files leaves the programs as they were tested.
+TESTS_AND_DOCUMENTS = re.compile(r"tests/.*|docs/.*|.*\.md")
 RELEASED_COMMITS = ROOT / "tests/e2e/testdata/released_commits.txt"
 
 
@@ -43,8 +49,7 @@ def clone_of(commit: str, name: str) -> Path:
     return clone
 
 
-def run_once(clone: Path, step: str, *command: str) -> None:
-    passed = clone / ".git" / f"passed-{step}"
+def run_once(clone: Path, passed: Path, *command: str) -> None:
     state = "has passed already" if passed.exists() else "starts"
     print(f"== {shlex.join(command)} in {clone} {state}", flush=True)
     if not passed.exists():
@@ -52,20 +57,46 @@ def run_once(clone: Path, step: str, *command: str) -> None:
         passed.touch()
 
 
-def test(commit: str) -> None:
-    clone = clone_of(commit, "test")
+def clone_to_test(commit: str) -> Path:
+    """Keeps the results and the build of an earlier commit that has the same product."""
+    clone, tested = WORK / "test", PASSED / "commit"
+    changes = subprocess.run(
+        ["git", "diff", "--name-only", "--no-renames", tested.read_text("utf-8").strip(), commit],
+        cwd=ROOT, capture_output=True, text=True, check=False) if tested.exists() else None
+    if not changes or changes.returncode or not all(
+            map(TESTS_AND_DOCUMENTS.fullmatch, changes.stdout.splitlines())):
+        for folder in filter(Path.exists, (PASSED, clone)):
+            shutil.rmtree(folder)
+    git("init", "--quiet", clone)
+    git("fetch", "--quiet", "--tags", ROOT, commit, cwd=clone)
+    git("checkout", "--quiet", "--force", "--detach", commit, cwd=clone)
+    PASSED.mkdir(exist_ok=True)
+    tested.write_text(commit, "utf-8")
+    return clone
+
+
+def test(commit: str, parts: list[str]) -> None:
+    clone = clone_to_test(commit)
+    os.environ["ETCDD_PASSED_TESTS"] = str(PASSED / "tests")
     # The tests look for their optional outside data beside the clone.
     (WORK / "shared").unlink(missing_ok=True)
     (WORK / "shared").symlink_to(ROOT.parent / "shared")
-    run_once(clone, "ci", ".ci/run")
-    run_once(clone, "outside-ci", "make", "test-outside-ci")
+    run_once(clone, PASSED / "ci", ".ci/run")
+    failed = []
+    for part in parts:
+        try:
+            run_once(clone, PASSED / part, "make", part)
+        except subprocess.CalledProcessError:
+            failed.append(part)  # the parts take hours, so one run finds all that fail
+    if failed:
+        raise subprocess.CalledProcessError(1, ["make", *failed])
 
 
 def build(commit: str, tag: str, name: str) -> Path:
     """Returns the folder with the files. Only the clone gets the tag, so a failure leaves none."""
     clone = clone_of(commit, name)
     git("update-ref", f"refs/tags/{tag}", commit, cwd=clone)
-    run_once(clone, "files", "make", "release-files", f"RELEASE_TAG={tag}")
+    run_once(clone, clone / ".git/passed-files", "make", "release-files", f"RELEASE_TAG={tag}")
     return clone / "build/publish"
 
 
@@ -95,14 +126,14 @@ def add_to_upgrade_tests(commit: str, tag: str, files: Path) -> None:
     git("commit", "--message", f"Add {tag} to the upgrade tests", "--", sample, RELEASED_COMMITS)
 
 
-def release(version: str) -> None:
+def release(version: str, parts: list[str]) -> None:
     numbers(version)  # refuses any other text
     if changes := git("status", "--porcelain"):
         sys.exit(f"commit or remove these changes first:\n{changes}")
     git("var", "GIT_COMMITTER_IDENT")  # fails at once if git cannot commit or tag
     tag = f"v{version}"
     commit = commit_version(version)
-    test(commit)
+    test(commit, parts)
     files = build(commit, tag, "first")
     compare_tarballs(tag, files, build(commit, tag, "second"))
     if not git("tag", "--list", tag):
@@ -113,10 +144,10 @@ def release(version: str) -> None:
 
 
 def main() -> None:
-    if len(sys.argv) != 2:
+    if len(sys.argv) < 3 or not sys.argv[1]:
         sys.exit(__doc__)
     try:
-        release(sys.argv[1])
+        release(sys.argv[1], sys.argv[2:])
     except subprocess.CalledProcessError as error:
         sys.exit(f"'{shlex.join(map(str, error.cmd))}' failed. Fix the cause, commit any change, "
                  f"and run 'make new-release NEW_VERSION={sys.argv[1]}' again.")

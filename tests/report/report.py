@@ -4,15 +4,18 @@
 
 Each argument after the preset is one run of ctest. The build command uses the CPU time that the
 first run leaves. The later runs wait for it.
+ETCDD_PASSED_TESTS names a file in which the run records its progress, and from which it resumes.
 """
 
 import contextlib
+import json
 import os
 import re
 import shlex
 import subprocess
 import sys
 import tempfile
+from collections import defaultdict
 from dataclasses import dataclass, field
 from pathlib import Path
 from xml.etree import ElementTree
@@ -85,15 +88,45 @@ def summary(tally: Tally, allowed: list[tuple[str, str]] | None) -> tuple[list[s
     return lines, not failed and tally.passed > 0
 
 
-def run_ctest(preset: str, options: str, tally: Tally) -> None:
+def resume_ctest(command: list[str], preset: str, record: Path, tally: Tally) -> int:
+    """Runs the tests that the record lacks, and returns ctest's exit code."""
+    record.touch()
+    passed = record.read_text("utf-8").splitlines()
+    listing = json.loads(subprocess.check_output([*command, "--show-only=json-v1"]))
+    selected = [test["name"] for test in listing["tests"]]
+    left = [name for name in selected if f"{preset} {name}" not in passed]
+    tally.passed += len(selected) - len(left)
+    print(f"{len(selected) - len(left)} of {len(selected)} tests have passed already", flush=True)
+    if not left:
+        return 0 if selected else 1
+    outputs: defaultdict[str, str] = defaultdict(str)  # by ctest's number of the test
+    # An interrupted ctest writes no JUnit file, so this reads each result when it is printed.
+    with subprocess.Popen([*command, "--verbose", "-R", f"^({'|'.join(map(re.escape, left))})$"],
+                          stdout=subprocess.PIPE, text=True, errors="replace") as ctest:
+        for line in ctest.stdout or ():
+            if of_test := re.match(r"(\d+): (.*\n)", line):
+                outputs[of_test[1]] += of_test[2]
+            elif end := re.match(r" *\d+/\d+ Test +#(\d+): (\S+) \.*( +Passed )?", line):
+                output = outputs.pop(end[1], "")
+                print(line + ("" if end[3] else output), end="", flush=True)
+                # A test with a skip runs again, so that the last run reports every skip.
+                if end[3] and not skipped_cases(output):
+                    with record.open("a", encoding="utf-8") as file:
+                        print(preset, end[2], file=file)
+    return ctest.returncode
+
+
+def run_ctest(preset: str, options: str, record: str, tally: Tally) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         junit = Path(scratch, "junit.xml")
         failed_before = len(tally.failed)
-        code = subprocess.run(
-            ["ctest", "--preset", preset, "--no-tests=error", "--output-junit", str(junit),
-             "--test-output-size-passed", OUTPUT_BYTES_MAX,
-             "--test-output-size-failed", OUTPUT_BYTES_MAX, *shlex.split(options)],
-            check=False).returncode
+        command = ["ctest", "--preset", preset, "--no-tests=error", "--output-junit", str(junit),
+                   "--test-output-size-passed", OUTPUT_BYTES_MAX,
+                   "--test-output-size-failed", OUTPUT_BYTES_MAX, *shlex.split(options)]
+        if record:
+            code = resume_ctest(command, preset, Path(record), tally)
+        else:
+            code = subprocess.run(command, check=False).returncode
         if junit.is_file():
             tally.add_run(junit.read_text("utf-8", errors="replace"))
         if code != 0 and len(tally.failed) == failed_before:
@@ -115,13 +148,14 @@ def main() -> int:
         sys.exit(__doc__)
     preset, first_run, *later_runs = words
     tally = Tally()
+    record = os.environ.pop("ETCDD_PASSED_TESTS", "")  # some tests start this program themselves
     # On a better terminal, ninja would overwrite ctest's lines.
     with subprocess.Popen(build_command, shell=True, env={**os.environ, "TERM": "dumb"},
                           preexec_fn=lower_priority) as build:
-        run_ctest(preset, first_run, tally)
+        run_ctest(preset, first_run, record, tally)
     if build.returncode == 0:
         for options in later_runs:
-            run_ctest(preset, options, tally)
+            run_ctest(preset, options, record, tally)
     else:
         tally.failed.append(f"the other tests did not compile: {build_command}")
     allowed = allowed_skips((HERE / "allowed_skips.tsv").read_text("utf-8"))

@@ -27,7 +27,7 @@ printf '[  PASSED  ] 7 tests.\n[  SKIPPED ] 1 test, listed below:\n[  SKIPPED ] 
 
 class ReportTest(unittest.TestCase):
 
-    def report(self, tests, ci=False, words=("p", "")):
+    def report(self, tests, ci=False, words=("p", ""), record=""):
         """(exit code, last lines) of a run of these tests; each is a name and a command."""
         with tempfile.TemporaryDirectory() as scratch:
             Path(scratch, "some_test.py").write_text(SCRIPT)
@@ -41,7 +41,8 @@ class ReportTest(unittest.TestCase):
                 f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n"
                 for name, command in tests.items()))
             done = subprocess.run([sys.executable, HERE / "report.py", *words], cwd=scratch,
-                                  env={**os.environ, "CI": "true" if ci else ""},
+                                  env={**os.environ, "CI": "true" if ci else "",
+                                       "ETCDD_PASSED_TESTS": str(record)},
                                   capture_output=True, text=True, check=False)
         self.output = done.stdout
         return done.returncode, done.stdout.rsplit("\n\n", 1)[-1].strip().splitlines()
@@ -81,6 +82,24 @@ class ReportTest(unittest.TestCase):
             self.report({"plain": "true"}, words=["--meanwhile", "false", "p", "", ""]),
             (1, ["FAILED: the other tests did not compile: false",
                  "1 passed, 1 failed, 0 skipped"]))
+
+    def test_a_killed_run_resumes_with_the_tests_that_have_not_passed(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        record = folder / "passed"
+        (folder / "kill.sh").write_text(  # ends report.py and ctest
+            f"until grep -q once {record}; do sleep 0.05; done\n"
+            "kill -KILL $(cut -d ' ' -f 4 /proc/$PPID/stat) $PPID\n")
+        tests = {"fails": 'sh -c "echo its output && false"', "gtest": self.SKIPPING["gtest"],
+                 "once": f"mkdir {folder}/made", "last": f"sh {folder}/kill.sh"}
+        self.assertEqual(self.report(tests, record=record)[0], -9)
+        self.assertIn("its output", self.output)
+        tests |= {"fails": "true", "last": "sh -c \"! printenv ETCDD_PASSED_TESTS\""}
+        self.assertEqual(self.report(tests, record=record), (0, [
+            "skipped: gtest A.B: no disk", "10 passed, 0 failed, 1 skipped"]))
+        del tests["gtest"]
+        self.assertEqual(self.report(dict.fromkeys(tests, "false"), record=record),
+                         (0, ["3 passed, 0 failed, 0 skipped"]))
+        self.assertEqual(self.report({}, record=record)[0], 1)
 
     def test_what_checked_nothing_fails(self):
         tests = {"fails": "false", "missing": "./nothing", "empty": f'"{RUN}" empty_test.py',

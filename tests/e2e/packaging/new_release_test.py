@@ -10,7 +10,7 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-STEPS = ["ci", "outside", "first", "second", "sample"]
+STEPS = ["ci", "slow", "guests", "first", "second", "sample"]
 PAGE = "tar -xzf etcdd-v{0}-linux-amd64.tar.gz\nrun etcdd:{0}\netcdd 4.5.6 lacks it\netcdd:4.5.67\n"
 FILES = {
     ".gitignore": "/build/\n",
@@ -26,8 +26,9 @@ FILES = {
     ".ci/run": "#!/bin/sh\nstep ci\n",
     "bin/step": '#!/bin/sh\necho "$1" >>"$CALLS"\n[ "$1" != "$FAILING" ]\n',
     "Makefile": """NAME = build/publish/etcdd-$(RELEASE_TAG)-linux
-test-outside-ci:
-\tstep outside
+slow guests:
+\ttest -d "$$(dirname "$$ETCDD_PASSED_TESTS")"
+\tstep $@
 release-files:
 \tstep $(notdir $(CURDIR))
 \tmkdir -p build/publish
@@ -69,7 +70,8 @@ class NewReleaseTest(unittest.TestCase):
         """Returns the steps that ran."""
         self.calls.write_text("")
         done = subprocess.run(
-            ["make", "--file", ROOT / "Makefile", "new-release", f"NEW_VERSION={version}"],
+            ["make", "--file", ROOT / "Makefile", "new-release", f"NEW_VERSION={version}",
+             "OUTSIDE_CI=slow guests"],
             cwd=self.clone, env=self.env | variables, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode != 0, bool(error), done.stderr)
         self.assertIn(error, done.stderr)
@@ -92,9 +94,10 @@ class NewReleaseTest(unittest.TestCase):
         self.assertEqual(self.git("ls-remote", "origin"), "")
 
     def test_it_resumes_at_the_step_that_failed(self):
-        for index, step in enumerate(STEPS):
+        for step, ran in (("ci", "ci"), ("slow", "ci slow guests"), ("first", "slow first"),
+                          ("second", "first second"), ("sample", "second sample")):
             self.assertEqual(self.git("tag"), "")
-            self.assertEqual(self.release(error="failed", FAILING=step), STEPS[:index + 1][-2:])
+            self.assertEqual(self.release(error="failed", FAILING=step), ran.split())
         self.assertEqual(self.release(), ["sample"])
         self.assertEqual(self.release(), [])
         self.assertEqual(self.git("rev-list", "--count", "HEAD"), "3\n")
@@ -104,6 +107,15 @@ class NewReleaseTest(unittest.TestCase):
         self.commit("LICENSE", "fixed")
         self.assertEqual(self.release(), STEPS)
         self.assertEqual(self.git("show", "v4.6.0:LICENSE"), "fixed")
+
+    def test_a_mend_of_tests_or_documents_repeats_only_the_failed_part(self):
+        self.release(error="'make slow' failed", FAILING="slow")
+        self.commit("tests/new_test.py", "mended")
+        self.assertEqual(self.release(error="failed", FAILING="second"), ["slow", *STEPS[3:5]])
+        self.assertEqual((self.clone / "build/new-release/test/tests/new_test.py").read_text(),
+                         "mended")
+        self.commit("README.md", "mended")
+        self.assertEqual(self.release(), STEPS[3:])  # the release's files hold the manual
 
     def test_builds_that_differ_get_no_tag(self):
         self.release(error="not reproducible", UNEQUAL="yes")

@@ -10,6 +10,7 @@ least 95 % of the faults are caught and every survivor is explained. README.md h
 
 import argparse
 import concurrent.futures
+import hashlib
 import json
 import os
 import pathlib
@@ -296,12 +297,6 @@ def key(fault):
     return "\n".join([fault.name, fault.file] + fault.old + ["becomes"] + fault.new)
 
 
-def remembered(work):
-    """Verdicts of earlier rounds, by fault."""
-    path = work / "verdicts.json"
-    return json.loads(path.read_text()) if path.exists() else {}
-
-
 def run(build, only, resume, jobs):
     work = build / "mutation"
     faults = load()
@@ -313,8 +308,11 @@ def run(build, only, resume, jobs):
     # In an order that makes a round cut short a fair sample; headers, which rebuild all, last.
     random.Random(1).shuffle(faults)
     faults.sort(key=lambda fault: fault.file.endswith(".h"))
-    verdicts = remembered(work) if resume else {}
     shops = [Workshop(build, work / str(number)) for number in range(jobs)]
+    # A verdict holds only for the program that gave it.
+    digest = hashlib.sha256(shops[0].sound_binary.read_bytes()).hexdigest()
+    record = work / f"verdicts-{digest[:12]}.json"
+    verdicts = json.loads(record.read_text()) if resume and record.exists() else {}
     broken = shops[0].first_catch(shops[0].sound_binary)
     if broken:
         print(f"the sound sources fail {broken}")
@@ -347,7 +345,8 @@ def run(build, only, resume, jobs):
         for result in pool.map(judge, [fault for fault in faults if fault.name not in done]):
             results.append(result)
             verdicts[key(result[0])] = result[1:]
-            (work / "verdicts.json").write_text(json.dumps(verdicts))
+            record.with_suffix(".new").write_text(json.dumps(verdicts))
+            record.with_suffix(".new").replace(record)
     caught = sum(verdict == "caught" for _, verdict, _ in results)
     errors = [fault for fault, verdict, _ in results if verdict == "error"]
     unexplained = [fault for fault, verdict, _ in results
@@ -369,7 +368,7 @@ def main():
     parser.add_argument("--build", type=pathlib.Path,
                         help="build folder of run, with raft_test up to date")
     parser.add_argument("--resume", action="store_true",
-                        help="believe an earlier round where it caught a fault")
+                        help="skip the faults that the same raft_test has caught")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="faults at a time")
     parser.add_argument("--only", default="", help="regular expression on fault names")
     arguments = parser.parse_args()

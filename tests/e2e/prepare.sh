@@ -22,6 +22,7 @@ image() {
 # The tools come first, because their builds also give the server.
 ./build_released.sh dd0a5ec8 etcddutl
 ./build_released.sh 1bfefc37 etcddutl
+./build_released.sh 74b16e77 etcddutl
 mapfile -t commits <testdata/released_commits.txt
 for commit in "${commits[@]}"; do
   ./build_released.sh "$commit"

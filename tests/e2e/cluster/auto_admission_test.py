@@ -84,6 +84,9 @@ class AdmissionTest(AutoCase):
     def test_members_of_1_3_0_and_of_this_release_found_a_cluster_together(self):
         self.found_together_with("1bfefc37")
 
+    def test_members_of_1_4_0_and_of_this_release_found_a_cluster_together(self):
+        self.found_together_with("74b16e77")
+
     def found_together_with(self, commit):
         old = {"program": released.program(commit)}
         for places in [old, {}], [{}, old]:  # the first one is the founder

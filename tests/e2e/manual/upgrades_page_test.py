@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """The commands of docs/upgrades.md, on directories and members that earlier releases have made."""
 
+import functools
+import json
 import os
 
 import released
@@ -75,6 +77,37 @@ class UpgradesPageTest(reader.PageTest):
             m.hide_programs_from_ssh()
         self.follow(self.below("Upgrade a cluster"), desk)
         self.assert_all_run(self.programs()["etcdd"], desk, machines)
+
+    def test_from_1_4_with_a_standby(self):
+        self.mount_share()
+        desk, machines = self.machine("desk"), [*self.three(), self.machine("m4")]
+        old = functools.partial(released.program, "74b16e77")
+        self.pack(desk, "old.deb", old)
+        self.pack(desk, "etcdd_new.deb", self.programs().get)
+        for m in machines:
+            for name in "etcdd", "etcddutl":
+                m.install_copy(name, old(name))
+        desk.do(f"{old('etcddutl')} init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 m4=10.0.0.4 "
+                "--standby m4 --backup-url file:///mnt/backups/etcd")
+        desk.do(f"{old('etcddutl')} cluster apply --yes --package old.deb")
+        desk.do(". cluster/admin/etcdctl.env && etcdctl put greeting hello")
+        members = desk.do("etcdctl member list")
+
+        def assert_cluster_runs(program, key):
+            self.assert_all_run(program, desk, machines[:3])
+            machines[3].do(f"cmp /proc/{machines[3].servers()[0]}/exe {os.path.abspath(program)}")
+            self.assertEqual(desk.do("etcdctl member list"), members)
+            revision = json.loads(desk.do(f"etcdctl put {key} 1 -w json"))["header"]["revision"]
+            desk.insist("etcdctl --endpoints https://10.0.0.4:2379 get --consistency s "
+                        f"{key} | grep {key}")
+            desk.insist("etcddutl backup list file:///mnt/backups/etcd -w json | "
+                        f"grep -E '\"revision\": ?{revision}\\b'")
+            desk.insist("etcddutl cluster status")
+
+        self.follow(self.below("Upgrade a cluster"), desk)
+        assert_cluster_runs(self.programs()["etcdd"], "upgraded")
+        desk.do(_APPLY + " --package old.deb")
+        assert_cluster_runs(old("etcdd"), "rolled-back")
 
 
 if __name__ == "__main__":

@@ -32,6 +32,9 @@ class OldArchiveTest(ArchiveTest):
     def test_the_tool_of_release_1_3_0_restores_what_both_versions_have_uploaded(self):
         self.check_restore_by("1bfefc37")
 
+    def test_the_tool_of_release_1_4_0_restores_what_both_versions_have_uploaded(self):
+        self.check_restore_by("74b16e77")
+
     def check_restore_by(self, commit):
         one = self.member("--backup-url", self.url)
         old = released.program(commit)

@@ -145,5 +145,9 @@ class FeaturesOfRelease130Test(FeaturesOfRelease100Test):
     commit = "1bfefc37"
 
 
+class FeaturesOfRelease140Test(FeaturesOfRelease100Test):
+    commit = "74b16e77"
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -30,6 +30,9 @@ class RollbackTest(UsageCase):
     def test_to_1_3_0(self):
         self.check_rollbacks(released.program("1bfefc37"))
 
+    def test_to_1_4_0(self):
+        self.check_rollbacks(released.program("74b16e77"))
+
     def check_rollbacks(self, old):
         self.seeds = itertools.count()
         m = self.alone_with_a_snapshot()

@@ -26,6 +26,9 @@ class StandbyUpgradeTest(ArchiveTest):
     def test_from_1_3_0(self):
         self.up_and_down(released.program("1bfefc37"))
 
+    def test_from_1_4_0(self):
+        self.up_and_down(released.program("74b16e77"))
+
     def up_and_down(self, old):
         self.start_cluster(old)
         self.writer = self.enterContext(CheckedWriter([self.members], 50, rotates=True))

@@ -15,7 +15,7 @@ from pathlib import Path
 from set_version import ROOT, numbers, set_version
 
 WORK = ROOT / "build/new-release"
-# What has passed: a file for each part, `tests` with ctest's tests, and the `commit` that was tested.
+# A file for each part that has passed, `tests` with ctest's passed tests, and the tested `commit`.
 PASSED = WORK / "passed"
 # A change of these files leaves the programs as they were tested.
 TESTS_AND_DOCUMENTS = re.compile(r"tests/.*|docs/.*|.*\.md")

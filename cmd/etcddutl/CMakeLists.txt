@@ -78,8 +78,8 @@ etcdd_library(
     cluster/package.h cluster/restore_record.h
     cluster/remote_shell.h cluster/backup_check.h
   DEPENDS etcdd_proto etcdd_utl_cluster_plan etcdd_utl_init
-  PRIVATE_DEPENDS etcdd_backup_stream etcdd_client etcdd_datadir etcdd_membership etcdd_objects
-    etcdd_replay etcdd_stubs etcdd_utl_checked_overview)
+  PRIVATE_DEPENDS etcdd_backup_stream etcdd_client etcdd_datadir etcdd_flags etcdd_membership
+    etcdd_objects etcdd_replay etcdd_stubs etcdd_utl_checked_overview)
 
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc

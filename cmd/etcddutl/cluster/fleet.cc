@@ -15,6 +15,7 @@
 #include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/doctor/checked_overview.h"
 #include "cmd/etcddutl/init/certificates.h"
+#include "cmd/etcdd/flag_values.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/membership_log.h"
 #include "cmd/etcddutl/init/record.h"
@@ -399,6 +400,8 @@ std::vector<BackupCheck> Fleet::CheckBackups(const Reading& reading) const {
   for (size_t i = 0; i < checks.size(); ++i) {
     const Host& host = reading.hosts[i];
     if (host.desired.IsRemoved() || host.probe.Setting("ETCD_BACKUP_URL").empty()) continue;
+    // Such a member runs no backup, and its archive may be that of another cluster.
+    if (cmd::ParseBool(host.probe.Setting("ETCD_BACKUP_READ_ONLY")).value_or(false)) continue;
     // A dry run only reads.
     if (host.probe.Has("unwritable-archive")) {
       checks[i] = {BackupCheck::Result::kFails, "cannot write to the directory of its backup"};

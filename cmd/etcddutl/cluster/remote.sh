@@ -9,11 +9,24 @@ settings=/etc/default/etcdd
 folder=/etc/etcdd/.staged
 uploads=/var/lib/etcdd-upload
 package_record=/etc/etcdd/.package
+units=/etc/systemd/system
+start_guard=$units/etcdd.service.d/start-only-if-enabled.conf
 
 # The workstation reads the settings, and passes their values as arguments.
 print_settings() { [ ! -e $settings ] || echo "settings $(base64 -w 0 $settings)"; }
 
 as_member() { setpriv --reuid etcdd --regid etcdd --init-groups "$@"; }
+
+# path_of PROGRAM. The package's unit runs the one in /usr/bin, even if PATH leads to another.
+path_of() {
+  if [ -e /var/lib/dpkg/info/etcdd.md5sums ] && [ -x "/usr/bin/$1" ]; then
+    echo "/usr/bin/$1"
+  else
+    command -v "$1"
+  fi
+}
+
+run_tool() { "$(path_of etcddutl || echo etcddutl)" "$@"; }
 
 # metrics URL
 metrics() {
@@ -24,7 +37,7 @@ metrics() {
     "$socket" 2>/dev/null
 }
 
-program_stamp() { stat -Lc '%i %s %Y' "$(command -v etcdd)"; }
+program_stamp() { stat -Lc '%i %s %Y' "$(path_of etcdd)"; }
 
 # print_copies NAME: the path and settings of that folder, if scp has left it in a home directory.
 # One that lies beside ca is a part of the operator's directory.
@@ -50,7 +63,7 @@ probe() {
   set +e
   exec 2>/dev/null
   systemctl cat etcdd >/dev/null &&
-    echo "version $(etcdd --version | sed -n 's/^etcdd Version: //p')"
+    echo "version $("$(path_of etcdd)" --version | sed -n 's/^etcdd Version: //p')"
   case $(systemctl is-enabled etcdd) in disabled | masked* | *-runtime) echo disabled ;; esac
   # After a power cut, only dpkg-query knows the last state.
   # shellcheck disable=SC2016
@@ -140,20 +153,33 @@ delete_copies() {
 retire() {
   # An install may have failed before the unit was there.
   stop_member || ! systemctl cat etcdd >/dev/null 2>&1 || return
-  etcddutl set-aside --env-file $settings --yes || true
+  run_tool set-aside --env-file $settings --yes || true
   delete_copies "$@"
   rm -rf /etc/etcdd/*
   rm -f $settings
   rm -rf /etc/etcdd
 }
 
-# It must stay stopped even if the machine reboots.
-stop_member() { systemctl disable --now etcdd; }
+# It must stay stopped even if the machine reboots, or if another unit wants it. A full disk must
+# not prevent the stop. Both `disable` and `enable` reload the units.
+stop_member() {
+  mkdir -p "${start_guard%/*}" || true
+  cat >$start_guard <<END || true
+# etcddutl cluster has stopped this member. To start it anyway: systemctl enable --now etcdd
+[Unit]
+AssertPathIsSymbolicLink=$units/multi-user.target.wants/etcdd.service
+END
+  sync $start_guard || true
+  systemctl disable --now etcdd
+}
 
-enable_member() { systemctl enable etcdd; }
+enable_member() {
+  rm -f $start_guard
+  systemctl enable etcdd
+}
 
 start_member() {
-  systemctl enable etcdd
+  enable_member
   systemctl start --no-block etcdd
 }
 

@@ -21,6 +21,7 @@
 #include "cmd/etcddutl/cluster/preconditions.h"
 #include "cmd/etcddutl/cluster/restore_plan.h"
 #include "cmd/etcddutl/cluster/restore_record.h"
+#include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/restore_warning.h"
@@ -49,15 +50,24 @@ Words WithData(const Host& host, Words words) {
   return words;
 }
 
+// Whether the directory has a change that `apply` would give to the machine.
+bool LacksChange(const Machine& m) {
+  if (!m.newer_files.empty() || m.has_more_revocations) return false;  // this is an older copy
+  return !m.restart_cause.empty() || !m.stale_files.empty();
+}
+
 RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe, bool has_quorum) {
   RestoreMachine described;
   described.name = m.name;
   described.fault = m.fault;
   described.is_removed = m.is_removed;
   described.is_standby = m.is_standby;
+  // Until it has data or a record, a machine gets each correction of the directory. `apply` would
+  // start it empty.
+  const bool has_folder =
+      probe.Has(".started.env") && (probe.Has(".restore") || !LacksChange(m) || m.has_leader);
   described.is_installed = m.is_installed && probe.Has("version") &&
-                           !probe.Has("unfinished-package") &&
-                           (m.has_data || probe.Has(".started.env"));
+                           !probe.Has("unfinished-package") && (m.has_data || has_folder);
   described.has_settings = m.is_installed;
   described.has_edited_settings = probe.HasUntriedSettings();
   described.lacks_program = m.lacks_program;
@@ -297,7 +307,8 @@ class Restorer {
     const std::string& settings = host.desired.folder.at(init::kMemberSettings);
     const Words words = {"install_member", upload, package_hash_,
                          host.probe.ValuesForScript(settings), "ETCDD_START=no"};
-    return host.shell->Call(words, kInstallTimeouts * options_.timeout).status();
+    ETCDD_RETURN_IF_ERROR(host.shell->Call(words, kInstallTimeouts * options_.timeout).status());
+    return Call(i, {"stop_member"});
   }
 
   absl::Status Build(const RestoreStep& step) {
@@ -308,6 +319,7 @@ class Restorer {
         if (!begun.ok()) return Named({{i, begun}});
       }
     }
+    if (is_first) WarnOfOtherSettings();
     if (is_first && !run_.file.empty()) Say("Copy " + run_.file + " to the machines");
     if (is_first) Say("Try the restore on each machine, and keep the result beside the old data");
     std::vector<RestoredCopy> copies(hosts_.size());
@@ -333,6 +345,17 @@ class Restorer {
     revision_on_disks_ = std::max(revision_on_disks_, std::ranges::max(revisions));
     if (is_first && !step.adopts_choice) PassOn(warnings[0]);
     return absl::OkStatus();
+  }
+
+  void WarnOfOtherSettings() const {
+    for (const Host* host : hosts_) {
+      if (host->desired.IsRemoved()) continue;
+      auto wanted = InstalledVariables(host->desired.folder.at(init::kMemberSettings));
+      if (wanted["ETCD_BACKUP_URL"] == host->probe.Setting("ETCD_BACKUP_URL")) continue;
+      Say(absl::StrCat("Warning: ", host->desired.name, " has another ETCD_BACKUP_URL than the ",
+                       "directory, and keeps its own. To restore from another archive, give its ",
+                       "URL as an argument"));
+    }
   }
 
   absl::StatusOr<std::string> BuildOn(size_t i, const Words& flags) const {

@@ -170,7 +170,7 @@ check_upload() {
 
 # check_start FILE...: whether the running member would start again. Its settings name the files.
 check_start() {
-  etcdd --version >/dev/null || refuse "its etcdd does not run"
+  "$(path_of etcdd)" --version >/dev/null || refuse "its etcdd does not run"
   [ "$(systemctl is-enabled etcdd 2>/dev/null)" != masked ] || refuse "its service is masked"
   for file; do
     as_member test -r "$file" ||
@@ -178,7 +178,7 @@ check_start() {
   done
   copy_settings
   for file in /etc/etcdd/*; do [ ! -f "$file" ] || ln -sf "$file" "$folder"; done
-  etcddutl init verify --dir "$folder" >/dev/null
+  run_tool init verify --dir "$folder" >/dev/null
   rm -rf "$folder"
 }
 
@@ -220,7 +220,7 @@ check_other_disks() {
 
 # build_copy runs|stopped ARGUMENT...
 build_copy() {
-  etcddutl restore --help | grep -q -e --dry-run ||
+  run_tool restore --help | grep -q -e --dry-run ||
     refuse "its etcddutl is older than 1.3.0, and cannot try a restore. Upgrade it first"
   discard_copy
   make_data_dir
@@ -238,7 +238,7 @@ build_copy() {
   (
     # If the memory runs out all the same, the kernel ends this process and not the member.
     { echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null || true
-    exec nice -n 5 etcddutl restore --env-file "$folder/etcdd.env" -w json --yes \
+    exec nice -n 5 "$(path_of etcddutl)" restore --env-file "$folder/etcdd.env" -w json --yes \
       --data-dir "$stage/new" --wal-dir "$stage/new/member/wal" "$@"
   ) &
   builder=$!
@@ -254,7 +254,7 @@ build_copy() {
 }
 
 # The revision of the stopped member's data.
-old_revision() { etcddutl snapshot status --env-file "$settings" -w json 2>/dev/null; }
+old_revision() { run_tool snapshot status --env-file "$settings" -w json 2>/dev/null; }
 
 # Without its phase, a stage that is half deleted counts as no copy.
 # A data disk may come from another machine, so its stage may have no link.

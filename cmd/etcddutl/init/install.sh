@@ -41,11 +41,22 @@ else
   same() { [ -e "$1" ] && [ -e "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
 fi
 
+# path_of PROGRAM. The package's unit runs the one in /usr/bin, even if PATH leads to another.
+path_of() {
+  if [ -e /var/lib/dpkg/info/etcdd.md5sums ] && [ -x "/usr/bin/$1" ]; then
+    echo "/usr/bin/$1"
+  else
+    command -v "$1"
+  fi
+}
+
+run_tool() { "$(path_of etcddutl || echo etcddutl)" "$@"; }
+
 # etcddutl reads the settings files: that of `cluster apply`, or else this machine's.
 read_values() {
   values=${ETCDD_VALUES-}
-  if [ -z "$values" ] && etcddutl init verify --help 2>/dev/null | grep -q -e --values; then
-    values=$(etcddutl init verify --values --dir "$folder")
+  if [ -z "$values" ] && run_tool init verify --help 2>/dev/null | grep -q -e --values; then
+    values=$(run_tool init verify --values --dir "$folder")
   fi
   [ -n "$values" ] || check_lines
 }
@@ -107,18 +118,18 @@ verify_folder() {
   needless="unrecognized.*: $ignored\\."
   # 1.4.0 refuses every comment that ends in a backslash. A later reader has checked those.
   [ -z "$values" ] || needless="$needless|ends in a backslash"
-  if ! etcddutl init --help 2>/dev/null | grep -q '^ *verify '; then
+  if ! run_tool init --help 2>/dev/null | grep -q '^ *verify '; then
     echo "Note: the TLS files are not checked, because that needs an etcddutl newer than 1.2.0."
-  elif etcddutl init verify --dir "$folder" 2>&1 | grep -qE "$needless"; then
+  elif run_tool init verify --dir "$folder" 2>&1 | grep -qE "$needless"; then
     (
       shortened=$(mktemp -d /etc/etcdd/.verify-XXXXXX) || exit # it has the secrets
       trap 'rm -rf "$shortened"' EXIT
       cp -a -- "$folder/." "$shortened/member" &&
         sed -i "/^$ignored=/d; /^[[:space:]]*[#;]/d" "$shortened/member/etcdd.env" &&
-        etcddutl init verify --dir "$shortened/member"
+        run_tool init verify --dir "$shortened/member"
     )
   else
-    etcddutl init verify --dir "$folder"
+    run_tool init verify --dir "$folder"
   fi
 }
 
@@ -326,12 +337,18 @@ check_kind_of_package() {
 
 # keep_program NAME, for roll_back. After an interrupted run, the copy is there already.
 keep_program() {
-  [ -n "$package" ] && program=$(command -v "$1") || return 0
+  [ -n "$package" ] && program=$(path_of "$1") || return 0
   targets="$targets $program"
   if has_new_program && [ -e "$program.earlier" ]; then return; fi
   cp -p -- "$program" "$program.new"
   sync "$program.new"
   mv -f "$program.new" "$program.earlier"
+}
+
+# `etcddutl cluster` leaves this drop-in when it stops a member.
+enable_member() {
+  rm -f /etc/systemd/system/etcdd.service.d/start-only-if-enabled.conf
+  systemctl enable etcdd
 }
 
 has_new_program() {
@@ -525,11 +542,11 @@ if [ "${ETCDD_START-}" = no ] && [ "$(member_process)" = 0 ]; then
 elif [ ! -e $started ] || ! $had_service; then
   [ ! -d /var/lib/etcdd/member ] ||
     echo "Note: /var/lib/etcdd has data. If $name does not join, see: systemctl status etcdd"
-  systemctl enable etcdd
+  enable_member
   restart_member ||
     fail "$name exited at its start. Find the cause with: journalctl -u etcdd$(echo; quote_error)"
 elif [ "$state" = inactive ] && [ "${ETCDD_START-}" = yes ]; then
-  systemctl enable etcdd
+  enable_member
   restart_member || roll_back "$name did not start"
 elif [ "$state" = inactive ]; then
   # It may be a voter of the old site after a failover.

@@ -256,6 +256,13 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         self.assertRegex(json.loads(output)["members"][0]["differences"][0], "has a backup that")
         self.assertEqual(len(m1.servers()), 1)
 
+    def test_a_read_only_archive_is_not_checked(self):
+        self.mount_share()
+        desk, _ = self.create(1, "--backup-url file:///mnt/backups/etcd")
+        desk.do("echo ETCD_BACKUP_READ_ONLY=true >>cluster/m1/etcdd.env && "
+                "echo ETCD_BACKUP_RESTORE_IF_EMPTY=true >>cluster/m1/etcdd.env")
+        desk.do(APPLY + " --allow-downtime --timeout 30s && etcddutl cluster status")
+
     def test_members_of_earlier_releases_with_a_backup(self):
         self.mount_share()
         self.desk = self.machine("desk")

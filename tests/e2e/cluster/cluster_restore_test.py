@@ -178,6 +178,19 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.assert_all_have("hello")
         desk.insist("etcddutl cluster status")
 
+    def test_a_machine_without_data_gets_the_corrected_directory(self):
+        desk, m1 = self.create(1)
+        desk.do(SAVE)
+        m1, = self.members = [self.replace(m1)]
+        self.fails(RESTORE + " /etc/passwd --package etcdd.deb")
+        desk.do("echo ETCD_DATA_DIR=/var/lib/etcdd/corrected >>cluster/m1/etcdd.env")
+        desk.do(RESTORE + " s.db")
+        self.assert_all_have("hello")
+        m1.do("test -d /var/lib/etcdd/corrected/member")
+
+        desk.do("echo ETCD_BACKUP_URL=file:///mnt/other >>cluster/m1/etcdd.env")
+        self.assertIn("m1 has another ETCD_BACKUP_URL", desk.do(RESTORE + " s.db --dry-run"))
+
     def interrupt(self, members, step):
         for m in members:
             self.wrap_program(m, "mv", FAILS)

@@ -107,6 +107,18 @@ class PackageTest(case.ClusterTest):
         self.apt("purge etcdd")
         self.on_machine("test ! -e /var/lib/etcdd")
 
+    def test_the_machine_s_side_of_the_cluster_command(self):
+        script = (image.ROOT / "cmd/etcddutl/cluster/remote.sh").read_text("utf-8")
+        self.apt("install /packages/etcdd.deb")
+        self.on_machine("install /bin/false /usr/local/bin/etcddutl")  # as from an earlier tarball
+        self.on_machine(script + "run_tool --version")
+
+        self.on_machine(script + "stop_member")
+        self.on_machine("systemd-run --wait -p Wants=etcdd.service -p After=etcdd.service true")
+        self.assertEqual(self.main_pid(), "0")
+        self.on_machine("systemctl enable --now etcdd")
+        self.assertNotEqual(self.main_pid(), "0")
+
     def test_the_page_s_way_from_debian_s_etcd(self):
         self.apt("install etcd-server etcd-client")
         self.on_machine("etcdctl put k v")

@@ -394,8 +394,9 @@ absl::StatusOr<Variables> ParseClientFile(std::string_view text, const std::stri
       variables = std::move(next);
       continue;
     }
-    if (line.MayAssign() || (!variables.empty() && line.LoadsCode())) return OnlyForShell(each);
+    if (line.MayAssign()) return OnlyForShell(each);
     if (each.assigns && IsName(each.name)) continue;  // systemd takes all of its value as text
+    if (!variables.empty() && line.LoadsCode()) return OnlyForShell(each);
     is_certain &= line.IsSelfContained();
     depth = std::max(0, depth + DepthChange(line, lines));
   }

@@ -22,6 +22,7 @@
 #include "absl/strings/strip.h"
 #include "cmd/etcdd/flag_table.h"
 #include "cmd/etcdd/flags.h"
+#include "cmd/etcdd/old_flags.h"
 #include "cmd/etcdd/yaml_value.h"
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/layout.h"
@@ -168,6 +169,10 @@ absl::StatusOr<server::Config> ConfigOf(cmd::ParsedFlags parsed, const std::stri
   return Mistake(source, reason);
 }
 
+bool IsFlag(const std::string& name) {
+  return cmd::FindFlag(name) != nullptr || cmd::FindOldFlag(name) != nullptr;
+}
+
 // Whether most of these flags' names are a member's. Other programs, such as Patroni and Calico,
 // also have a name and TLS files.
 bool AreOfMember(const std::vector<std::string>& names) {
@@ -175,7 +180,7 @@ bool AreOfMember(const std::vector<std::string>& names) {
   for (const std::string& name : names) {
     if (name.starts_with("endpoint")) return false;
     if (name == "cert-file" || name == "key-file" || name == "trusted-ca-file") continue;
-    lead += cmd::FindFlag(name) != nullptr || name.ends_with("-transport-security") ? 1 : -1;
+    lead += IsFlag(name) || name.ends_with("-transport-security") ? 1 : -1;
   }
   return lead > 0;
 }
@@ -188,7 +193,7 @@ std::vector<std::string> FlagNamesIn(const std::map<std::string, std::string>& v
     std::string name = absl::AsciiStrToLower(absl::StrReplaceAll(rest, {{"_", "-"}}));
     // Installers add variables of their own. Only one with an address hints at another cluster.
     const bool has_address = absl::StrContains(value, ':') && !absl::StrContains(name, "image");
-    if (cmd::FindFlag(name) != nullptr || has_address) names.push_back(std::move(name));
+    if (IsFlag(name) || has_address) names.push_back(std::move(name));
   }
   return names;
 }

@@ -11,6 +11,7 @@ import certificates
 import member
 import own_network
 import syscall_filter
+from doctor_case import utl
 from http_pages import fetch, metric
 from proxies import ProxyTest
 
@@ -45,6 +46,14 @@ class NetworkTest(ProxyTest):
             m.host = listening
             m.endpoint = f"127.0.0.1:{m.port}"
         return cluster.start()
+
+    def test_a_members_file_with_old_keys_and_no_urls_means_localhost(self):
+        m = self.member()
+        m.args += ["--listen-client-urls", f"http://127.0.0.1:2379,http://{m.endpoint}"]
+        file = pathlib.Path(m.start().scratch, "etcd.yml")
+        file.write_text("name: a\nexperimental-initial-corrupt-check: true\n"
+                        "experimental-watch-progress-notify-interval: 5s\n", "utf-8")
+        self.assertEqual(utl("du", "--config-file", str(file)).returncode, 0)
 
     def test_wildcards_take_both_families_despite_bindv6only(self):
         setting = pathlib.Path("/proc/sys/net/ipv6/bindv6only")

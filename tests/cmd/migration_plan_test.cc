@@ -94,6 +94,8 @@ TEST_F(MigrationPlanTest, TheWayBack) {
   EXPECT_TRUE(says("1 of 3 members run etcdd. Next: replace m2. Stop it first:\n"));
   EXPECT_TRUE(says("\n  etcdctl member remove a1\n"));
   EXPECT_TRUE(says("\n  etcdctl member add m2 --learner "));
+  facts_.members[2].member.is_learner = true;
+  EXPECT_TRUE(says("\n  etcdctl member add m2 --peer-urls=")) << "a second learner is refused";
   facts_.members[0].hash = 8;
   EXPECT_FALSE(PlanStepBack(facts_).may_go_on);
   facts_.members = {facts_.members[1]};

@@ -242,11 +242,13 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
     // A leader hands over when it is stopped, but not when it is removed. With two voters the
     // removal needs both.
     const char* const stop = CountVoters(cluster) > 2 ? ". Stop it first" : "";
+    // etcd has room for only one learner by default.
+    const bool has_room = next.is_learner || CountVoters(cluster) == std::ssize(cluster.members);
     absl::StrAppend(&text, "replace ", NameOf(next), stop, ":\n  etcdctl member remove ",
                     base::LogId(next.id), "\n  etcdctl member add ", next.name,
-                    " --learner --peer-urls=", absl::StrJoin(next.peer_urls, ","), "\nThen start ",
+                    has_room ? " --learner" : "", " --peer-urls=", absl::StrJoin(next.peer_urls, ","), "\nThen start ",
                     etcd, ", with an empty data directory and the settings that `member add` ",
-                    "prints", next.is_learner ? "" : ". Then ask again, to promote it");
+                    "prints", next.is_learner || !has_room ? "" : ". Then ask again, to promote it");
   }
   return {.may_go_on = true, .text = std::move(text)};
 }

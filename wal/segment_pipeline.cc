@@ -33,6 +33,7 @@ struct SegmentPipeline::State {
   absl::Mutex mutex{};
   Phase phase ABSL_GUARDED_BY(mutex) = Phase::kIdle;
   uint64_t made ABSL_GUARDED_BY(mutex) = 0;  // files made so far
+  bool has_tried_rest ABSL_GUARDED_BY(mutex) = false;
   absl::StatusOr<Prepared> result ABSL_GUARDED_BY(mutex) = absl::UnavailableError("not made");
 };
 
@@ -47,6 +48,7 @@ void SegmentPipeline::State::Make() {
   absl::StatusOr<Prepared> prepared = Create(number);
   absl::MutexLock lock(&mutex);
   result = std::move(prepared);
+  has_tried_rest = false;
   phase = Phase::kReady;
 }
 
@@ -114,6 +116,20 @@ void SegmentPipeline::Prewrite() {
     prewriter = state_->result->prewriter;
   }
   if (prewriter != nullptr) prewriter->Start();
+}
+
+void SegmentPipeline::PreallocateRest() {
+  State& state = *state_;
+  const uint64_t bytes = state.segment_bytes;
+  absl::MutexLock lock(&state.mutex);
+  if (state.phase != State::Phase::kReady || !state.result.ok() ||
+      state.result->preallocated_end >= bytes || state.has_tried_rest ||
+      PreallocatedEnd(0, bytes, state.disk_free_bytes()) < bytes) {
+    return;
+  }
+  // A limit that the free space does not show, such as a quota, must not cost a call each time.
+  state.has_tried_rest = true;
+  if (state.result->file->Preallocate(bytes).ok()) state.result->preallocated_end = bytes;
 }
 
 uint64_t SegmentPipeline::preallocated_end() const {

@@ -67,8 +67,9 @@ void Wal::NotePreallocated(uint64_t end) {
 
 absl::Status Wal::PreallocateRest() {
   const uint64_t bytes = options_.segment_bytes;
-  if (preallocated_end_ >= bytes || options_.disk_free_bytes == nullptr ||
-      PreallocatedEnd(0, bytes, options_.disk_free_bytes()) < bytes) {
+  if (options_.disk_free_bytes == nullptr) return absl::OkStatus();
+  if (pipeline_ != nullptr) pipeline_->PreallocateRest();
+  if (preallocated_end_ >= bytes || PreallocatedEnd(0, bytes, options_.disk_free_bytes()) < bytes) {
     return absl::OkStatus();
   }
   const absl::Status status = segments_.back().file->Preallocate(bytes);

@@ -55,6 +55,8 @@ inline constexpr char kReuseNoteName[] = "etcdd.revisions";
 inline constexpr char kYieldMarkName[] = "etcdd.yielded";
 // How old the revisions are, for the early compaction (daemon/history_file.h).
 inline constexpr char kAgesFileName[] = "etcdd.ages";
+// Space that a start frees on a full disk, if the WAL is on another one.
+inline constexpr char kStartSpaceName[] = "etcdd.start-space";
 // Which timeline of the archive the files belong to.
 inline constexpr char kTimelineFileName[] = "etcdd.timeline";
 

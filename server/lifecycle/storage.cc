@@ -12,6 +12,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
+#include "server/config/file_names.h"
 #include "server/lifecycle/interrupted_install.h"
 #include "server/lifecycle/repair/damage_watch.h"
 #include "server/start/bootstrap.h"
@@ -21,6 +22,8 @@
 
 namespace etcdd::server {
 namespace {
+
+constexpr uint64_t kStartSpaceBytes = 4 * base::kDiskBytesToStart;
 
 std::function<void(absl::Duration)> ObserveIn(base::Histogram& histogram) {
   return [&histogram](absl::Duration took) { histogram.Observe(absl::ToDoubleSeconds(took)); };
@@ -73,6 +76,29 @@ uint64_t MemberStorage::MeasureDisks() const {
 
 void MemberStorage::FreeSpaceToWrite() const {
   if (MeasureDisks() < base::kDiskBytesToStart) FreeWalSpace();
+  FreeStartSpace();
+}
+
+void MemberStorage::KeepStartSpace() const {
+  const auto& free_bytes = parts_.server->database_free_bytes;
+  if (config_.wal_dir.empty() || !free_bytes || !base::DivideDisk(free_bytes()).keeps_old_wal) {
+    return;
+  }
+  const auto file =
+      fs_.Open(base::JoinPath(dir_.SnapDir(), kStartSpaceName), base::OpenMode::kCreate);
+  const absl::Status kept = file.ok() ? (*file)->Preallocate(kStartSpaceBytes) : file.status();
+  if (!kept.ok()) ETCDD_LOG(kWarn, "failed to reserve space for a start", {base::LogField(kept)});
+}
+
+void MemberStorage::FreeStartSpace() const {
+  const auto& free_bytes = parts_.server->database_free_bytes;
+  if (!free_bytes || free_bytes() >= kStartSpaceBytes) return;
+  // Without the file, the database says that it lacks space. XFS frees the blocks of a deleted file
+  // in the background, but those of a truncated one at once.
+  const auto file =
+      fs_.Open(base::JoinPath(dir_.SnapDir(), kStartSpaceName), base::OpenMode::kReadWrite);
+  if (file.ok() && (*file)->Truncate(0).ok()) (*file)->Sync().IgnoreError();
+  MeasureDisks();
 }
 
 void MemberStorage::FreeWalSpace() const {
@@ -94,6 +120,7 @@ absl::Status MemberStorage::Open() {
   ETCDD_RETURN_IF_ERROR(NewSnapshotter().RemoveLeftovers());
   ETCDD_RETURN_IF_ERROR(RemoveStaleBackendDirs(fs_, dir_.SnapDir()));
   FreeWalSpace();
+  FreeStartSpace();
   const absl::StatusOr<uint64_t> snapshot_index = FinishInterruptedInstall(fs_, clock_, dir_);
   // The repair of a corrupt WAL reads the members from the backend, so that is opened first.
   if (PartDamagedBy(snapshot_index.status()) != DamagedPart::kLog) {
@@ -111,6 +138,7 @@ absl::Status MemberStorage::Open() {
     return headless ? StorageDamage(opened.status()) : opened.status();
   }
   backend_ = ShareBackend(fs_, dir_.SnapDir(), backend_path_, *std::move(opened));
+  KeepStartSpace();
   ETCDD_LOG(kInfo, "opened backend db",
             {{"path", backend_path_}, {"took", base::LogDuration(clock_.Monotonic() - begin)}});
   if (config_.bootstrap_defrag_threshold_megabytes > 0) {

@@ -58,8 +58,8 @@ class MemberStorage {
   // The revision of the closed database, and the index of its last entry. Both are 0 if it cannot
   // be read: Open reports that.
   std::pair<int64_t, uint64_t> StoredProgress() const;
-  // If not even a small file fits on the disk, frees the WAL's preallocated space before Open
-  // would. Requires: the data directory is locked by this process.
+  // If not even a small file fits on the disk, frees preallocated space before Open would.
+  // Requires: the data directory is locked by this process.
   void FreeSpaceToWrite() const;
   // Removes what interrupted work left, opens the backend, and brings it to where the WAL's newest
   // snapshot is. Requires: the data directory is locked by this process.
@@ -81,6 +81,10 @@ class MemberStorage {
   absl::Status SaveSnapshot(const SnapshotPoint& point) const;
   // Deletes the WAL segments and .snap files beyond those to be kept. Failures are logged.
   void PurgeFiles(uint64_t disk_free_bytes, uint64_t kept_seq);
+  // A start on a full disk needs space that it can free. With --wal-dir, the WAL's may be on
+  // another disk, so a file beside the database holds some.
+  void KeepStartSpace() const;
+  void FreeStartSpace() const;
   // Measures both disks, and returns the free bytes of the one with the WAL.
   uint64_t MeasureDisks() const;
   void FreeWalSpace() const;

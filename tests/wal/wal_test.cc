@@ -531,7 +531,7 @@ TEST_F(ShortDiskTest, OnlyThePreallocatedPartCountsUntilSpaceReturns) {
   EXPECT_EQ(wal_->preallocation().left_bytes, 4096u);
   free_bytes_ = UINT64_MAX;
   SaveAndSync({1, 7, 0}, MakeEntries(1, 1, 1));
-  EXPECT_EQ(PreallocatedEndOfLog(), segment_bytes_);
+  EXPECT_EQ(PreallocatedEndOfLog(), 2 * segment_bytes_ - 4096) << "as on a disk that was not full";
 }
 
 TEST(SegmentName, SelectsTheLastThatReachesBackEnough) {

@@ -117,10 +117,10 @@ void DiskGuard::MeasureSpace() {
   const wal::Preallocation wal = parts_.raft->wal_preallocation();
   const mvcc::MemtableUsage memtables = backend.Memtables();
   const bool shares_blocks = parts_.wal_shares_blocks && parts_.wal_shares_blocks();
+  measured_free_bytes_ = parts_.database_free_bytes ? parts_.database_free_bytes() : UINT64_MAX;
   // A flush that waits has a newer measurement than this member's.
-  const uint64_t database_free_bytes =
-      std::min(parts_.database_free_bytes ? parts_.database_free_bytes() : UINT64_MAX,
-               memtables.flush_awaits_space ? memtables.all_bytes : UINT64_MAX);
+  const uint64_t database_free_bytes = std::min(
+      measured_free_bytes_, memtables.flush_awaits_space ? memtables.all_bytes : UINT64_MAX);
   space_ = {.wal_free_bytes = parts_.wal_free_bytes ? parts_.wal_free_bytes() : UINT64_MAX,
             .database_free_bytes = database_free_bytes,
             .demands = {.delete_bytes = 2 * key_bytes + record_bytes,
@@ -170,10 +170,18 @@ std::string DiskGuard::DescribeDisk() const {
     return absl::StrCat((bytes + kMegabyte - 1) / kMegabyte, " MB");
   };
   const bool is_wal = lacking.database == 0;
-  std::string text = absl::StrCat(
-      "the disk of the ", is_wal ? "WAL" : "data directory", " has ",
-      base::ShortSize(is_wal ? space_.wal_free_bytes : space_.database_free_bytes),
-      " free; free at least ", in_megabytes(is_wal ? lacking.wal : lacking.database), " on it");
+  const uint64_t free = is_wal ? space_.wal_free_bytes : measured_free_bytes_;
+  const uint64_t needed =
+      is_wal ? space_.wal_free_bytes + lacking.wal : space_.database_free_bytes + lacking.database;
+  if (!is_wal && free >= needed) {
+    return absl::StrCat("the disk of the data directory takes no more data, although it last had ",
+                        base::ShortSize(free), " free; check `df`, `df -i` and disk quotas");
+  }
+  // On ext4, root may have used its reserved blocks. Freeing those makes no space available.
+  std::string text =
+      absl::StrCat("the disk of the ", is_wal ? "WAL" : "data directory", " has ",
+                   base::ShortSize(free), " free; free at least ", in_megabytes(needed - free),
+                   " on it, until `df` shows ", in_megabytes(needed), " available");
   if (is_wal || lacking.wal == 0) return text;
   return absl::StrCat(text, ", and ", in_megabytes(lacking.wal),
                       " on the WAL's if that is another");

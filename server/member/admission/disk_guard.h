@@ -99,6 +99,7 @@ class DiskGuard {
   const Parts parts_;
   const Options options_;
   SpaceFacts space_;                        // as of the last tick
+  uint64_t measured_free_bytes_ = 0;        // for the database; a waiting flush lowers `space_`
   uint64_t least_data_bytes_ = UINT64_MAX;  // since the disk last had plenty of space
   DiskStatus status_;
   bool has_warned_ = false;          // in the log, since the disk last had space

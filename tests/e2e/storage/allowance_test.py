@@ -157,10 +157,30 @@ class AllowanceTest(DoctorCase):
         free(8_000_000)
         detail = detail_with("the disk of the data directory has 8.0 MB free")
         self.assertNotIn("WAL", detail)
+        self.assertRegex(detail, r"until `df` shows \d+ MB available")
         client.compact(client.delete(b"k").header.revision)
         free(int(re.search(r"free at least (\d+) MB on it", detail)[1]) * 1_000_000)
         self.until("a put", lambda: client.put(b"k", b"v"))
         self.assertEqual(m.errors(), [])
+
+    def test_a_member_with_its_own_wal_disk_restarts_on_a_full_data_disk(self):
+        for kind in "ext4", "xfs":
+            m, disk = self.member_on(kind)
+            m.args += ["--wal-dir", os.path.join(m.scratch, "wal")]
+            self.client(m.start()).put(b"k", b"v")
+            self.fill(m, disk)
+            m.kill()
+            self.assertEqual(self.client(m.start()).value(b"k"), b"v")
+
+    def test_doctor_invents_no_free_space_without_inodes(self):
+        m = self.member(f"--memory-limit-bytes={MEMORY_LIMIT}")
+        self.mount(m.data_dir)
+        client = self.client(m.start())
+        disk = os.statvfs(m.data_dir)
+        subprocess.run(["mount", "-o", f"remount,nr_inodes={disk.f_files - disk.f_ffree}",
+                        m.data_dir], check=True)
+        self.put_until_refused(client)
+        self.report_where(lambda report: "`df -i`" in str(report), m)
 
     def fill_under_large_puts(self, with_leader):
         cluster = self.cluster(3)

@@ -34,6 +34,7 @@ namespace {
 constexpr char kWithoutQuorum[] =
     "Start the members that are down. If most have lost their data, see \"When the majority is "
     "lost\" in docs/membership.md; if all have, run `etcddutl cluster restore`";
+constexpr char kNoEffect[] = "this step has had no lasting effect: ";
 
 class Applier {
  public:
@@ -129,6 +130,9 @@ class Applier {
     if (step.action == Action::kWait) return Wait(step, reading, "it does not serve");
     AssertPreconditions(reading.facts, step, allows_);
     const Host& host = reading.HostAt(step.peer_url);
+    const bool starts = step.action == Action::kStart || step.action == Action::kRestart;
+    // The member has exited after install.sh stopped watching it.
+    if (starts && taken_.contains(KeyOf(step))) return fleet_.Failure(host, kNoEffect + step.text);
     if (step.action == Action::kAdmit || step.action == Action::kRemove) {
       const absl::Status changed = step.action == Action::kAdmit
                                        ? fleet_.AddLearner(reading, host)
@@ -149,7 +153,7 @@ class Applier {
       return absl::OkStatus();
     }
     has_changed_ = true;
-    has_started_ |= step.action == Action::kStart || step.action == Action::kRestart;
+    has_started_ |= starts;
     progress_at_ = clock_->Monotonic();
     return absl::OkStatus();
   }
@@ -200,7 +204,7 @@ class Applier {
   absl::Status Change(const Step& step, const Host& host, const Reading& reading) {
     using enum Action;
     if (!taken_.insert(KeyOf(step)).second) {
-      return absl::FailedPreconditionError("this step has had no lasting effect: " + step.text);
+      return absl::FailedPreconditionError(kNoEffect + step.text);
     }
     if (step.action == kTakeRevocations) return fleet_.TakeRevocations(host);
     if (step.action == kRevoke) {

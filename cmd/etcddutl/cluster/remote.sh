@@ -15,11 +15,19 @@ start_guard=$units/etcdd.service.d/start-only-if-enabled.conf
 # The workstation reads the settings, and passes their values as arguments.
 print_settings() { [ ! -e $settings ] || echo "settings $(base64 -w 0 $settings)"; }
 
-as_member() { setpriv --reuid etcdd --regid etcdd --init-groups "$@"; }
+# as_member COMMAND... A drop-in may give the service another user, or more groups.
+as_member() (
+  unit=$(systemctl show --property User,Group,SupplementaryGroups etcdd) || true
+  of_unit() { printf '%s\n' "$unit" | sed -n "s/^$1=//p" | grep .; }
+  user=$(of_unit User || echo etcdd)
+  groups=$({ id -G "$user" && of_unit SupplementaryGroups; } | paste -s -d ' ' | tr ' ' ,)
+  exec setpriv --reuid "$user" --regid "$(of_unit Group || echo etcdd)" --groups "$groups" "$@"
+)
 
 # path_of PROGRAM. The package's unit runs the one in /usr/bin, even if PATH leads to another.
 path_of() {
-  if [ -e /var/lib/dpkg/info/etcdd.md5sums ] && [ -x "/usr/bin/$1" ]; then
+  if [ -e /var/lib/dpkg/info/etcdd.md5sums ] && [ -x "/usr/bin/$1" ] &&
+    ! systemctl show --property ExecStart etcdd | grep -q /usr/local/bin/etcdd; then
     echo "/usr/bin/$1"
   else
     command -v "$1"

@@ -23,6 +23,9 @@ installed=/etc/etcdd/.installed.env
 started=/etc/etcdd/.started.env
 # Exists from a change of $secrets until the member has restarted.
 new_secrets=/etc/etcdd/.new-secrets
+units=/etc/systemd/system
+# `etcddutl cluster` leaves this drop-in when it stops a member.
+start_guard=$units/etcdd.service.d/start-only-if-enabled.conf
 secrets='peer.secret backup.key'
 reloaded_files='backup.credentials ca.crt clients.crl membership.log server.key server.crt'
 wait_seconds=${ETCDD_WAIT_SECONDS:-60}
@@ -43,7 +46,8 @@ fi
 
 # path_of PROGRAM. The package's unit runs the one in /usr/bin, even if PATH leads to another.
 path_of() {
-  if [ -e /var/lib/dpkg/info/etcdd.md5sums ] && [ -x "/usr/bin/$1" ]; then
+  if [ -e /var/lib/dpkg/info/etcdd.md5sums ] && [ -x "/usr/bin/$1" ] &&
+    ! systemctl show --property ExecStart etcdd | grep -q /usr/local/bin/etcdd; then
     echo "/usr/bin/$1"
   else
     command -v "$1"
@@ -224,7 +228,16 @@ create_backup_directory() {
     install -d -m 700 -o etcdd -g etcdd -- "$backup" || true
 }
 
-can_write() { setpriv --reuid etcdd --regid etcdd --init-groups test -w "$1"; }
+# as_member COMMAND... A drop-in may give the service another user, or more groups.
+as_member() (
+  unit=$(systemctl show --property User,Group,SupplementaryGroups etcdd) || true
+  of_unit() { printf '%s\n' "$unit" | sed -n "s/^$1=//p" | grep .; }
+  user=$(of_unit User || echo etcdd)
+  groups=$({ id -G "$user" && of_unit SupplementaryGroups; } | paste -s -d ' ' | tr ' ' ,)
+  exec setpriv --reuid "$user" --regid "$(of_unit Group || echo etcdd)" --groups "$groups" "$@"
+)
+
+can_write() { as_member test -w "$1"; }
 
 # Below a directory that is not the member's, a missing parent may be a share that is not mounted.
 can_create() {
@@ -283,33 +296,41 @@ clean_up() {
   [ -z "$unpacked" ] || rm -rf "$unpacked"
 }
 
+# put_durably FILE DIRECTORY MODE [OPTION OF mv]. systemd takes an empty unit as masked.
+put_durably() {
+  place=$2/${1##*/}
+  install -D -m "$3" -- "$1" "$place.new"
+  sync "$place.new"
+  mv -f ${4+"$4"} "$place.new" "$place"
+  sync "$2"
+}
+
 install_tarball() {
   unpacked=$(mktemp -d /var/tmp/etcdd-XXXXXX)
   tar -xzf "$package" -C "$unpacked" --strip-components 1
-  for file in etcdd etcddutl; do
-    install -- "$unpacked/$file" "/usr/local/bin/$file.new"
-    sync "/usr/local/bin/$file.new"
-    mv -f "/usr/local/bin/$file.new" "/usr/local/bin/$file"
+  for file in etcdd etcddutl; do put_durably "$unpacked/$file" /usr/local/bin 755; done
+  for file in "$unpacked"/systemd/*.conf; do put_durably "$file" /etc/sysusers.d 644; done
+  for file in "$unpacked"/systemd/*.service; do
+    same "$file" "$units/${file##*/}" || put_durably "$file" $units 644 --backup=numbered
   done
-  install -D -m 644 -t /etc/sysusers.d "$unpacked"/systemd/*.conf
-  install -D --compare --backup=numbered -m 644 -t /etc/systemd/system "$unpacked"/systemd/*.service
 }
 
-# With --force-confold, dpkg keeps the settings and asks no question. After a rollback, dpkg's
-# record has the wrong version, so --reinstall is needed.
+# With confold, dpkg keeps the settings and asks no question; with confdef, even if the machine's
+# configuration has confnew. After a rollback, dpkg's record has the wrong version, so --reinstall
+# is needed.
 install_debian_package() (
   export ETCDD_DO_NOT_START=yes DEBIAN_FRONTEND=noninteractive LC_ALL=C
   file=$(realpath -- "$package")
   set -- apt-get install --yes --reinstall --allow-downgrades --no-remove \
-    -o Dpkg::Options::=--force-confold "$file"
+    -o Dpkg::Options::=--force-confold,confdef "$file"
   output=$("$@" 2>&1) && code=0 || code=$?
   printf '%s\n' "$output"
   # After a power cut inside dpkg, apt refuses all work. Only its text tells that cause.
   case $code:$output in
     0:*) ;;
     *'dpkg was interrupted'* | *'needs to be reinstalled'*)
-      dpkg --force-confold --unpack "$file" || true
-      dpkg --force-confold --configure -a || true
+      dpkg --force-confold,confdef --unpack "$file" || true
+      dpkg --force-confold,confdef --configure -a || true
       "$@"
       ;;
     *) exit "$code" ;;
@@ -324,14 +345,19 @@ install_package() {
   esac
 }
 
-# The service would go on with the program of the other kind.
+# With any other, the service would go on with its present program.
 check_kind_of_package() {
   case $package in
     '') ;;
     *.tar.gz) [ ! -e /var/lib/dpkg/info/etcdd.md5sums ] ||
       fail "this machine has the Debian package of etcdd. Give a package, not a tarball." ;;
-    *) ! grep -qs ^ExecStart=/usr/local/ /etc/systemd/system/etcdd.service ||
-      fail "this machine has etcdd from a tarball. Give a tarball, not a package." ;;
+    *)
+      ! grep -qs ^ExecStart=/usr/local/ $units/etcdd.service ||
+        fail "this machine has etcdd from a tarball. Give a tarball, not a package."
+      # apt says what is wrong with a file that is no package.
+      given=$(dpkg-deb --field -- "$package" Package 2>/dev/null) || return 0
+      [ "$given" = etcdd ] || fail "this is the package $given. Give the package etcdd."
+      ;;
   esac
 }
 
@@ -345,9 +371,11 @@ keep_program() {
   mv -f "$program.new" "$program.earlier"
 }
 
-# `etcddutl cluster` leaves this drop-in when it stops a member.
 enable_member() {
-  rm -f /etc/systemd/system/etcdd.service.d/start-only-if-enabled.conf
+  if [ -e $start_guard ]; then
+    targets="$targets $start_guard"
+    mv -f $start_guard $start_guard.earlier
+  fi
   systemctl enable etcdd
 }
 
@@ -438,6 +466,14 @@ roll_back() {
   ! has_exited || cause="$name exited at its start"
   journalctl -u etcdd -n 10 >&2 2>/dev/null
   quoted=$(quote_error)
+  # It may have been stopped to move its data. With the earlier settings, it would start empty.
+  if [ "$state" = inactive ] || [ "$state" = failed ]; then
+    systemctl stop etcdd
+    switch_to earlier
+    [ "$at_boot" != disabled ] || systemctl disable etcdd
+    fail "$cause. It has its earlier files again, and stays stopped. Find the cause with" \
+      "\`journalctl -u etcdd\`, correct it, and repeat the command.$quoted"
+  fi
   if [ -n "$targets" ]; then
     switch_to earlier
     restart_member && rm -f $new_secrets &&
@@ -536,6 +572,9 @@ systemctl daemon-reload
 if has_exited || has_new_program; then restart=true; fi
 
 state=$(systemctl is-active etcdd) || true
+# A stop does not end the state `failed`.
+if [ "$state" = failed ] && [ -e $start_guard ]; then state=inactive; fi
+at_boot=$(systemctl is-enabled etcdd) || true
 was_serving=false
 if [ "${ETCDD_START-}" = no ] && [ "$(member_process)" = 0 ]; then
   systemctl disable --now etcdd # the package has enabled it

@@ -263,6 +263,33 @@ class ClusterCommandTest(cluster_case.ClusterCase):
                 "echo ETCD_BACKUP_RESTORE_IF_EMPTY=true >>cluster/m1/etcdd.env")
         desk.do(APPLY + " --allow-downtime --timeout 30s && etcddutl cluster status")
 
+    def test_the_checks_have_the_groups_of_the_service(self):
+        self.mount_share()
+        desk, m1 = self.create(1, "--backup-url file:///mnt/backups/etcd")
+        m1.write("/etc/systemd/system/etcdd.service.d/group.conf",
+                 "[Service]\nSupplementaryGroups=backup\n")
+        m1.do("echo backup:x:34: >>/etc/group && install -d -m 770 -g backup /mnt/backups/group")
+        desk.do("sed -i s,/backups/etcd,/backups/group, cluster/m1/etcdd.env")
+        desk.do(APPLY + " --allow-downtime && etcddutl cluster status")
+
+    def test_a_stopped_member_that_does_not_start(self):
+        desk, m1 = self.create(1)
+        m1.do("systemctl stop etcdd && cd /var/lib && mkdir -m 700 disk && "
+              "install -d -o etcdd disk/etcdd && mv etcdd/member disk/etcdd")
+        desk.do("echo ETCD_DATA_DIR=/var/lib/disk/etcdd >>cluster/m1/etcdd.env")
+        # The script watches until the member has exited.
+        self.wrap_program(m1, "timeout", '[ "$1" != --foreground ] || { shift 2; exec "$@"; }')
+        self.fails(APPLY, "stays stopped", "Permission denied")
+        m1.do("test ! -e /var/lib/etcdd/member")
+        self.assertEqual(m1.servers(), [])
+
+        # The script has stopped watching when the member exits.
+        m1.do("""sed -i 's/exec "$@";/"$@"; exit 0;/' /usr/local/bin/timeout""")
+        self.assertRegex(self.fails(APPLY, "no lasting effect"), "last error: .*Permission denied")
+        m1.do("chmod 755 /var/lib/disk")
+        desk.do(APPLY)
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.1:2379")
+
     def test_members_of_earlier_releases_with_a_backup(self):
         self.mount_share()
         self.desk = self.machine("desk")
@@ -384,6 +411,13 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         self.assertIn(f"the quorum needs {installs.name}", log.read_text())
         self.assertEqual(self.processes(), before)
 
+    def test_another_package_is_no_upgrade(self):
+        desk, _ = self.create(1)
+        desk.write("other/DEBIAN/control",
+                   "Package: etcd-is-etcdd\nVersion: 9\nArchitecture: all\n")
+        desk.do("chmod 755 other/DEBIAN && dpkg-deb --build other")
+        self.fails(APPLY + " --allow-downtime --package other.deb", "Give the package etcdd")
+
     def test_a_tarball_whose_server_does_not_start(self):
         desk, m1 = self.create(1)
         for name, program in self.programs().items():
@@ -395,7 +429,9 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         upgrade = APPLY + " --allow-downtime --package etcdd.tar.gz"
         desk.do(f"cp /bin/false etcdd/etcdd && echo >>etcdd/etcddutl && {pack}")
         programs = m1.do("sha256sum /usr/local/bin/etcdd*")
+        self.wrap_program(m1, "sync", 'echo "$@" >>/run/synced')
         self.fails(upgrade, "It runs with its earlier files again")
+        self.assertIn("/etc/systemd/system/etcdd.service.new", m1.do("cat /run/synced"))
         self.assertEqual(m1.do("sha256sum /usr/local/bin/etcdd*"), programs)
         desk.insist("etcddutl cluster status")
         before = self.processes()

@@ -10,6 +10,7 @@ import shutil
 import tempfile
 import uuid
 
+import backup_case
 import case
 import image
 import member
@@ -109,14 +110,24 @@ class PackageTest(case.ClusterTest):
 
     def test_the_machine_s_side_of_the_cluster_command(self):
         script = (image.ROOT / "cmd/etcddutl/cluster/remote.sh").read_text("utf-8")
-        self.apt("install /packages/etcdd.deb")
+        image.run(backup_case.utl_binary(), "init", "m1=127.0.0.1", "--dir", f"{self.folder}/dir")
+        install = "ETCDD_START=yes sh /packages/dir/m1/install.sh"
+        self.on_machine("echo 'Dpkg::Options { --force-confnew; };' >/etc/apt/apt.conf.d/50local")
+        self.on_machine(f"{install} /packages/etcdd.deb && grep ^ETCD_NAME=m1 /etc/default/etcdd")
         self.on_machine("install /bin/false /usr/local/bin/etcddutl")  # as from an earlier tarball
-        self.on_machine(script + "run_tool --version")
+        self.on_machine(script + "run_tool --help")
 
         self.on_machine(script + "stop_member")
         self.on_machine("systemd-run --wait -p Wants=etcdd.service -p After=etcdd.service true")
         self.assertEqual(self.main_pid(), "0")
         self.on_machine("systemctl enable --now etcdd")
+        self.assertNotEqual(self.main_pid(), "0")
+
+        # A member whose stop has failed.
+        self.on_machine("mkdir -p /run/systemd/system/etcdd.service.d && cd $_ && "
+                        r"printf '[Service]\nExecStop=/bin/false\n' >stop.conf")
+        self.on_machine(script + "stop_member; systemctl is-failed etcdd")
+        self.on_machine(install)
         self.assertNotEqual(self.main_pid(), "0")
 
     def test_the_page_s_way_from_debian_s_etcd(self):

@@ -21,6 +21,8 @@ class Service:
     def __init__(self, name):
         self._unit = _UNIT.read_text("utf-8").replace("/etcdd\n", f"/{name}\n")
         self._unit = self._unit.replace("\\\n", " ")
+        for drop_in in pathlib.Path(f"/etc/systemd/system/{name}.service.d").glob("*.conf"):
+            self._unit += "".join(re.findall("(?m)^SupplementaryGroups=.*\n", drop_in.read_text()))
         self._pid_file = pathlib.Path(f"/run/{name}.pid")
         self.journal = pathlib.Path(f"/run/{name}.log")
 
@@ -59,8 +61,9 @@ class Service:
             stream = os.fstat(journal.fileno())
             variables["JOURNAL_STREAM"] = f"{stream.st_dev}:{stream.st_ino}"
             process = subprocess.Popen(self._setting("ExecStart"), env=variables, cwd="/",
-                                       user=user, group=user, extra_groups=[], stdout=journal,
-                                       stderr=journal, stdin=subprocess.DEVNULL)
+                                       user=user, group=user, stdout=journal, stderr=journal,
+                                       extra_groups=self._setting("SupplementaryGroups"),
+                                       stdin=subprocess.DEVNULL)
         self._pid_file.write_text(str(process.pid))
 
     def stop(self):
@@ -100,7 +103,8 @@ def apt_get(*words):
     """As the install script calls it. The script starts the member itself."""
     *options, package = (word for word in words
                          if word not in ("--allow-downgrades", "--reinstall", "--no-remove"))
-    assert options == ["install", "--yes", "-o", "Dpkg::Options::=--force-confold"]
+    assert re.fullmatch("install --yes -o Dpkg::Options::=--force-confold(,confdef)?",
+                        " ".join(options))
     assert "/" in package and os.path.isfile(package) and "ETCDD_DO_NOT_START" in os.environ
     Service("etcdd").journal.touch()
     if os.path.getsize(package):  # a test's package is empty, or a tar file of programs

@@ -53,6 +53,9 @@ case $* in
   "systemctl show "*" InvocationID $last") cat "/run/$last.pid" ;;
   "systemctl show "*" SubState $last") find_state && echo $substate ;;
   "systemctl show "*" StatusText $last") ;;
+  "systemctl show "*" User,Group,SupplementaryGroups $last")
+    grep -hs ^SupplementaryGroups= "/etc/systemd/system/$last.service.d/"*.conf || true
+    ;;
   # A service counts as installed once it has a journal.
   "systemctl cat $last") [ -e "/run/$last.log" ] ;;
   "systemctl enable $last") [ -e "/run/$last.log" ] && rm -f "/run/$last.disabled" ;;

@@ -26,6 +26,7 @@
 #include "mvcc/store/record_facts.h"
 #include "server/backup/backup_file.h"
 #include "server/base/status_macros.h"
+#include "server/datadir/missing_mount.h"
 
 namespace etcdd::utl {
 namespace {
@@ -120,7 +121,13 @@ absl::Status RunRestore(CLI::App& command, BackupFlags& flags, const std::string
   RestoreFlags& member = flags.member;
   member.is_list_from_settings = TakesListFromSettings(command);
   member.is_for_service = HasSettings(command);
+  const bool is_in_place = member.is_for_service && command.count("--data-dir") == 0;
   ETCDD_RETURN_IF_ERROR(ApplySettings(command, &flags.own_archive));
+  if (is_in_place && flags.to_file.empty()) {
+    // The disk would hide the restored data later.
+    ETCDD_RETURN_IF_ERROR(server::CheckDisksAreMounted(
+        *ThisMachine().fs, server::DataDir(member.DataDirOrDefault(), member.wal_dir)));
+  }
   if (member.path.empty()) {
     return absl::FailedPreconditionError(
         "BACKUP is required: give a snapshot file, an archive's URL, or an --env-file or "

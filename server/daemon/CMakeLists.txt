@@ -29,7 +29,6 @@ etcdd_library(
     audit_log.cc
     shared_blocks.cc
     space_wait.cc
-    missing_mount.cc
   HEADERS
     backup.h
     audit_log.h
@@ -37,7 +36,6 @@ etcdd_library(
     daemon.h
     directory_watch.h
     disk_space.h
-    missing_mount.h
     root_user.h
     shared_blocks.h
     space_wait.h

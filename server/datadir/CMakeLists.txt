@@ -6,6 +6,7 @@ etcdd_library(
     directory_state.cc
     hidden_files.cc
     member_log.cc
+    missing_mount.cc
     own_dir.cc
     owner.cc
     reuse_note.cc
@@ -23,6 +24,7 @@ etcdd_library(
     hidden_files.h
     lost_disk.h
     member_log.h
+    missing_mount.h
     own_dir.h
     owner.h
     reuse_note.h

@@ -49,7 +49,11 @@ class Operator {
     run_ = NewRun(command);
     commands_[run_.new_id] = {site.archived_write, site.writes, 0};
     copies_.clear();
+    const bool repeats_served = std::ranges::any_of(site.Read().machines, [&](const auto& m) {
+      return m.has_served && m.choice.request == run_.request;
+    });
     const Outcome outcome = TakeSteps(last_step);
+    EXPECT_FALSE(repeats_served && run_.taken.contains(kBuild)) << "it restores a second time";
     site.EndRun();
     site.Settle();
     commands_[run_.new_id].writes_after = site.writes;
@@ -149,6 +153,11 @@ class Operator {
     EXPECT_TRUE(host.is_reachable);
     if (last.action == kStart || last.action == kStartOld) {
       EXPECT_TRUE(host.data.has_value()) << "it starts an empty member";
+    }
+    const ModelData* const serving = site.Serving();
+    if ((last.action == kStop || last.action == kSwitch) && serving != nullptr &&
+        serving->cluster == host.stage->other.value_or(ModelData()).cluster) {
+      return;  // it catches up with the restored cluster
     }
     if (last.action == kStop) {
       for (const ModelHost& each : site.hosts) EXPECT_TRUE(each.record && each.stage);
@@ -254,14 +263,14 @@ TEST(RestoreModelTest, AccidentsBreakNoPromiseAndRepeatingFinishes) {
     }
     const auto command = static_cast<Command>(op.Below(2));
     if (op.Type(command) != Outcome::kSucceeded) {
-      EXPECT_EQ(op.last.action, kFinishStale);
+      EXPECT_TRUE(op.last.action == kFinishStale || op.last.action == kFinishAsIs);
       EXPECT_EQ(op.Type(command), Outcome::kSucceeded);
     }
     ASSERT_FALSE(HasFailure()) << "seed " << seed << "\n" << op.trace;
     actions.merge(op.actions);
   }
-  for (const RestoreAction rare : {kFinishStale, kInstall, kStopRestored, kSwitchBack, kDiscard,
-                                   kStartOld, kGiveUp, kForget}) {
+  for (const RestoreAction rare : {kFinishStale, kFinishAsIs, kInstall, kStopRestored, kSwitchBack,
+                                   kDiscard, kStartOld, kGiveUp, kForget}) {
     EXPECT_TRUE(actions.contains(rare)) << static_cast<int>(rare);
   }
 }
@@ -328,6 +337,16 @@ TEST(RestorePlanTest, AbortIsRefusedOnceTheRestoreHasServed) {
   EXPECT_EQ(op.Type(Command::kAbort), Outcome::kFailed);
 }
 
+TEST(RestorePlanTest, AbortNeedsTheOldDataOfMostMachines) {
+  RestoreFacts facts = InterruptedWhen(IsSwitchedAndStopped).site.Read();
+  RestoreRun run;
+  run.aborts = true;
+  facts.machines[0].has_lost_old_data = true;
+  EXPECT_NE(NextRestoreStep(facts, run).action, kRefuse);
+  facts.machines[1].has_lost_old_data = true;
+  EXPECT_EQ(NextRestoreStep(facts, run).action, kRefuse);
+}
+
 TEST(RestorePlanTest, AbortLeavesAloneWhatWasStoppedForAFailover) {
   Operator op = InterruptedWhen([](const ModelHost& h) {
     return h.stage && h.stage->since_stop == SinceStop::kNothing &&
@@ -366,7 +385,9 @@ TEST(RestorePlanTest, ARevisionBelowTheChoiceIsNoSuccess) {
   EXPECT_EQ(NextRestoreStep(facts, run).action, kFinish);
   --facts.revision;
   EXPECT_EQ(NextRestoreStep(facts, run).action, kRefuse);
-  run.taken.clear();  // the next run begins anew
+  run.taken.clear();
+  EXPECT_EQ(NextRestoreStep(facts, run).action, kFinishAsIs);
+  run.request = "another";
   EXPECT_EQ(NextRestoreStep(facts, run).action, kForget);
 }
 

@@ -61,6 +61,7 @@ void AddTargetFlags(CLI::App& command, RestoreTarget& target) {
     const auto take = [flag, &target](const std::string& value) {
       const std::string word = absl::StrCat(flag, "=", value);
       (flag == "--raise-to" ? target.revision_flag : target.state_flags.emplace_back()) = word;
+      if (word.starts_with("--time=-")) target.age = ParseAge(value.substr(1));
     };
     return command.add_option_function<std::string>(flag, take, help);
   };
@@ -138,6 +139,8 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
   restore
       .add_option("--package", flags->package, "Install this package on machines without a member")
       ->check(CLI::ExistingFile.description(""));
+  restore.add_flag("--overwrite", flags->options.overwrites,
+                   "Install machines without data although the directory may be an older copy");
   CLI::Option* const aborts =
       restore.add_flag("--abort", flags->target.aborts,
                        "Give up an unfinished restore, and start the members on their old data");

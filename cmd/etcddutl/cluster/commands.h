@@ -5,6 +5,7 @@
 // The calls block, and print to stdout.
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,7 @@ struct RestoreTarget {
   // Flags of `restore`, each as one word.
   std::vector<std::string> state_flags;  // they choose the state
   std::string revision_flag;             // empty: the revision is bumped
+  std::optional<absl::Duration> age;     // of a --time such as -10m
   bool skips_hash_check = false;
   bool aborts = false;  // an unfinished restore; the other fields do not count then
 };

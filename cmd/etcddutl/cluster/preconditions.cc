@@ -48,12 +48,15 @@ void AssertForMachine(const RestoreFacts& facts, RestoreAction action, const Res
       }));
       break;
     case kSwitch:
-      ETCDD_CHECK(HoldsForAll(facts, [](const M& each) {
-        return !HasOldDataInPlace(each) || each.since_stop == SinceStop::kNothing;
-      }));
+      ETCDD_CHECK(any_has_served || HoldsForAll(facts, [](const M& each) {
+                    return !HasOldDataInPlace(each) || each.since_stop == SinceStop::kNothing;
+                  }));
       [[fallthrough]];
     case kStop:
-      ETCDD_CHECK(!any_has_served);
+      if (any_has_served) {  // the member catches up with the restored cluster
+        ETCDD_CHECK(facts.has_quorum && m.has_stage && !m.has_served && !m.has_leader);
+        break;
+      }
       ETCDD_CHECK(HoldsForAll(facts, [](const M& each) { return each.HasRecord(); }));
       break;
     case kStart:  // the way back ends once a member serves
@@ -64,6 +67,7 @@ void AssertForMachine(const RestoreFacts& facts, RestoreAction action, const Res
     case kFinishStale:
       ETCDD_CHECK(IsSwitchedOrRemoved(m));
       break;
+    case kFinishAsIs:
     case kForget:
       ETCDD_CHECK(any_has_served);
       break;

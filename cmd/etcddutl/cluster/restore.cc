@@ -27,6 +27,7 @@
 #include "cmd/etcddutl/restore_warning.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/replay/next_revision.h"
+#include "server/backup/replay/recovery_target.h"
 #include "server/base/clock.h"
 #include "server/base/json.h"
 #include "server/base/status_macros.h"
@@ -50,9 +51,10 @@ Words WithData(const Host& host, Words words) {
   return words;
 }
 
-// Whether the directory has a change that `apply` would give to the machine.
-bool LacksChange(const Machine& m) {
-  if (!m.newer_files.empty() || m.has_more_revocations) return false;  // this is an older copy
+// Whether the directory has a change that `apply` would give to the machine. It would not undo an
+// edit by hand, or what a newer copy of the directory has installed.
+bool LacksChange(const Machine& m, const Probe& probe) {
+  if (!m.newer_files.empty() || m.has_more_revocations || probe.HasUntriedSettings()) return false;
   return !m.restart_cause.empty() || !m.stale_files.empty();
 }
 
@@ -64,14 +66,15 @@ RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe, bool has_q
   described.is_standby = m.is_standby;
   // Until it has data or a record, a machine gets each correction of the directory. `apply` would
   // start it empty.
-  const bool has_folder =
-      probe.Has(".started.env") && (probe.Has(".restore") || !LacksChange(m) || m.has_leader);
+  const bool has_folder = probe.Has(".started.env") &&
+                          (probe.Has(".restore") || !LacksChange(m, probe) || m.has_leader);
   described.is_installed = m.is_installed && probe.Has("version") &&
                            !probe.Has("unfinished-package") && (m.has_data || has_folder);
   described.has_settings = m.is_installed;
   described.has_edited_settings = probe.HasUntriedSettings();
   described.lacks_program = m.lacks_program;
   described.has_other_revocations = m.has_more_revocations || m.has_outdated_list;
+  described.newer_files = m.newer_files;
   described.is_left_behind = m.is_left_behind || (has_quorum && m.role == Role::kNone);
   described.has_data = m.has_data;
   described.runs = m.service >= Service::kStarting;
@@ -92,24 +95,34 @@ class Restorer {
         fleet_(options, /*locks=*/true, package_hash) {}
 
   absl::Status Run() {
+    const absl::Time begun_at = clock_->Wall();
     absl::Status done = TakeSteps();
+    if (done.ok() || has_ended_) return done;
+    std::string text(done.message());
     const bool has_record = std::ranges::any_of(facts_.machines, &RestoreMachine::HasRecord) ||
                             !run_.adopted_id.empty();
-    if (done.ok() || !has_record || has_ended_ || run_.taken.empty()) return done;
-    const bool has_way_back =
-        !run_.aborts && std::ranges::none_of(facts_.machines, &RestoreMachine::has_served);
-    return absl::Status(
-        done.code(),
-        absl::StrCat(
-            done.message(),
-            "\nThe restore has not ended. Fix the cause, and repeat the same command",
-            has_way_back ? ". `etcddutl cluster restore --abort` returns to the old data" : ""));
+    if (has_record && !run_.taken.empty()) {
+      absl::StrAppend(
+          &text, "\nThe restore has not ended. Fix the cause, and repeat the same command",
+          HasWayBack() ? ". `etcddutl cluster restore --abort` returns to the old data" : "");
+    } else if (target_.age && (run_.taken.contains(kInstall) || run_.taken.contains(kBuild))) {
+      absl::StrAppend(&text,
+                      "\nA repeated command would mean a later time. For the same one, give ",
+                      "--time ", replay::TimeText(begun_at - *target_.age));
+    }
+    return absl::Status(done.code(), text);
   }
 
  private:
   using enum RestoreAction;
   using Failures = std::map<size_t, absl::Status>;  // by the position in hosts_
   using Work = absl::FunctionRef<absl::Status(size_t)>;
+
+  bool HasWayBack() const {
+    RestoreRun abort;
+    abort.aborts = abort.ignores_unreachable = true;
+    return !run_.aborts && NextRestoreStep(facts_, abort).action != kRefuse;
+  }
 
   absl::Status TakeSteps() {
     while (true) {
@@ -149,7 +162,8 @@ class Restorer {
     facts.bump_min = replay::ChooseRevision({.running = facts.used_revision}).value_or(0);
     hosts_.clear();
     for (size_t i = 0; i < reading_.hosts.size(); ++i) {
-      const Machine& m = reading_.facts.machines[i];
+      Machine& m = reading_.facts.machines[i];
+      if (options_.overwrites) m.newer_files.clear();
       if (m.is_removed && m.role != Role::kNone && !run_.aborts) {
         return absl::FailedPreconditionError(absl::StrCat(
             m.name,
@@ -242,8 +256,10 @@ class Restorer {
         return Build(step);
       case kRecord:
         return OnEach(step, [&](size_t i) {
-          return Call(i, {"record_restore", step.choice.id,
-                          RestoreRecordText(step.choice, RanBeforeRestore(facts_.machines[i]))});
+          const RestoreMachine& m = facts_.machines[i];
+          return Call(i,
+                      {"record_restore", step.choice.id,
+                       RestoreRecordText(step.choice, RanBeforeRestore(m), WasRestoredInPlace(m))});
         });
       case kStop:
         return call("Stop the members", "stop_for_restore");
@@ -265,6 +281,7 @@ class Restorer {
         return call(step.text, "forget_restore");
       case kFinish:
       case kFinishStale:
+      case kFinishAsIs:
         return call("", "forget_restore");
       case kDone:
       case kRefuse:
@@ -344,7 +361,13 @@ class Restorer {
     for (const size_t i : step.machines) copies_[hosts_[i]->shell] = copies[i];
     revision_on_disks_ = std::max(revision_on_disks_, std::ranges::max(revisions));
     if (is_first && !step.adopts_choice) PassOn(warnings[0]);
-    return absl::OkStatus();
+    if (!KnowsRevision()) return absl::OkStatus();
+    // The build has also left its doubt in the data, for `doctor`.
+    return OnEach(step, [&](size_t i) {
+      const bool doubts = std::ranges::count(warnings[i], RestoreWarning::Kind::kOldRevisionUnknown,
+                                             &RestoreWarning::kind) != 0;
+      return doubts ? Call(i, {"drop_revision_doubt"}) : absl::OkStatus();
+    });
   }
 
   void WarnOfOtherSettings() const {
@@ -416,17 +439,27 @@ class Restorer {
     return json.is_object() && json["revision"].is_number() ? json["revision"].get<int64_t>() : 0;
   }
 
+  bool KnowsRevision() const {
+    return facts_.revision != 0 || revision_on_disks_ > 1 ||
+           std::ranges::any_of(facts_.machines, &RestoreMachine::is_in_place);
+  }
+
   void PassOn(const RestoreWarnings& warnings) const {
-    const bool knows_revision = facts_.revision != 0 || revision_on_disks_ > 1 ||
-                                std::ranges::any_of(facts_.machines, &RestoreMachine::is_in_place);
     for (const RestoreWarning& warning : warnings) {
-      if (ConcernsUser(warning, knows_revision)) Say("Warning: " + ForTerminal(warning.text));
+      if (ConcernsUser(warning, KnowsRevision())) Say("Warning: " + ForTerminal(warning.text));
     }
   }
 
   absl::Status Finish(const RestoreStep& step) {
     has_ended_ = true;
     const std::string state = ForTerminal(step.choice.state);
+    if (step.action == kFinishAsIs) {
+      return absl::FailedPreconditionError(
+          "the interrupted restore has ended, but some members do not serve its data. All keep the "
+          "data that they have, since clients may have written to it. To go on with that, run "
+          "`etcddutl cluster apply`. To discard those writes and restore once more, repeat the "
+          "command");
+    }
     if (step.action == kFinishStale) {
       return absl::FailedPreconditionError(absl::StrCat(
           "the interrupted restore of ", state,

@@ -65,6 +65,8 @@ with_wal_files() {
   "$@"
 }
 
+has_wal() { ls "$1"/*.wal >/dev/null 2>&1; }
+
 # Each start of the member changes this.
 fingerprint() {
   with_wal_files "$wal" stat -c '%F %n %s %y' "$member"/snap/*.snap "$member"/snap/etcdd.db*/* \
@@ -82,6 +84,10 @@ restore_facts() {
   if [ -n "$phase" ] && [ -s "$stage/stopped" ]; then
     [ "$(fingerprint)" = "$(cat "$stage/stopped")" ] && echo unchanged || echo changed
   fi
+  case $phase in filling | unmarking | switched)
+    [ ! -e "$stage/had-data" ] || has_wal "$home/$(cat "$stage/aside")/wal" || echo lost-old-data
+    ;;
+  esac
   # 1.4.0 took no fingerprint. It disabled the member right after it had written the record.
   [ "$(systemctl is-enabled etcdd 2>/dev/null)" != enabled ] || echo enabled
   echo "written $(stat -c %Y "$wal"/*.wal 2>/dev/null | sort -n | tail -n 1)"
@@ -156,9 +162,42 @@ make_stage() {
   make_dir "$stage"
 }
 
+# As a member does at its start; see missing_mount.cc. The disk would hide the restored data later.
+check_disks_are_mounted() {
+  points=$({
+    findmnt --fstab --noheadings --list --output TARGET
+    sed -n 's/^ *Where *= *//p' "${units:?}"/*.mount
+  } 2>/dev/null) || true
+  while read -r point; do
+    [ -n "${point%/}" ] || continue
+    point=$(realpath -ms -- "$point")
+    for place in "$member/snap" "$wal"; do
+      real=$(realpath -m -- "$place")
+      case $place/ in "$point"/*) ;; *) case $real/ in "$point"/*) ;; *) continue ;; esac ;; esac
+      top=$(realpath -m -- "$point")
+      # The directory may be on a disk of its own below that point.
+      while [ "${real#"$top"/}" != "$real" ] && ! mountpoint -q -- "$real"; do real=${real%/*}; done
+      if mountpoint -q -- "$real" || mountpoint -q -- "$top"; then continue; fi
+      # A member that has its data starts, whatever an outdated entry says.
+      if has_wal "$wal" && old_revision | grep -qE '"revision":([2-9]|1[0-9])'; then continue; fi
+      refuse "$place has no data, and $point is in /etc/fstab or a mount unit but is not" \
+        "mounted. Mount that disk. If it is gone for good, remove that entry"
+    done
+  done <<END
+$points
+END
+}
+
+# prepare_disk runs|stopped. A killed restore of 1.4.0 leaves member.new.
+prepare_disk() {
+  [ "$1" = runs ] || check_disks_are_mounted
+  rm -rf -- "$home/member.new"
+  make_data_dir
+}
+
 # check_upload runs|stopped MIB
 check_upload() {
-  make_data_dir
+  prepare_disk "$1"
   find_reserves "$1"
   is_same_disk "${uploads%/*}" "$home" || is_same_disk "${uploads%/*}" "$wal" 2>/dev/null ||
     disk_reserve=0
@@ -171,7 +210,7 @@ check_upload() {
 # check_start FILE...: whether the running member would start again. Its settings name the files.
 check_start() {
   "$(path_of etcdd)" --version >/dev/null || refuse "its etcdd does not run"
-  [ "$(systemctl is-enabled etcdd 2>/dev/null)" != masked ] || refuse "its service is masked"
+  case $(systemctl is-enabled etcdd 2>/dev/null) in masked*) refuse "its service is masked" ;; esac
   for file; do
     as_member test -r "$file" ||
       refuse "it would not start again, because the user etcdd cannot read $file"
@@ -218,12 +257,25 @@ check_other_disks() {
   [ -z "$fault" ] || refuse "cannot write to $place: ${fault##*: }"
 }
 
+# drop_login_variables ARGUMENT...: the member's own archive is read as the member reads it. A login
+# gets the proxy of /etc/environment, and a service does not. If systemd sets such variables for the
+# service, or for another archive, those of the login are the best guess.
+drop_login_variables() {
+  for each; do
+    case $each in -*) ;; *://*) return 0 ;; esac
+  done
+  { systemctl show-environment || true; cat "$units"/etcdd.service.d/*.conf; } 2>/dev/null |
+    grep -qiE '^[^#;]*(_proxy=|AWS_|EnvironmentFile=)' && return
+  for each in $(env | sed -nE 's/^(AWS_\w*|\w*_proxy|\w*_PROXY)=.*/\1/p'); do unset "$each"; done
+  HOME=~etcdd
+}
+
 # build_copy runs|stopped ARGUMENT...
 build_copy() {
   run_tool restore --help | grep -q -e --dry-run ||
     refuse "its etcddutl is older than 1.3.0, and cannot try a restore. Upgrade it first"
   discard_copy
-  make_data_dir
+  prepare_disk "$1"
   find_reserves "$1"
   shift
   free_before=$(free_mib "$home")
@@ -238,6 +290,7 @@ build_copy() {
   (
     # If the memory runs out all the same, the kernel ends this process and not the member.
     { echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null || true
+    drop_login_variables "$@"
     exec nice -n 5 "$(path_of etcddutl)" restore --env-file "$folder/etcdd.env" -w json --yes \
       --data-dir "$stage/new" --wal-dir "$stage/new/member/wal" "$@"
   ) &
@@ -251,6 +304,11 @@ build_copy() {
   discard_copy
   [ -n "$cause" ] || return 1
   refuse "$cause" || return "$cause_code"
+}
+
+drop_revision_doubt() {
+  rm -f "$stage/new/member/snap/etcdd.revisions"
+  sync "$stage/new/member/snap"
 }
 
 # The revision of the stopped member's data.
@@ -285,6 +343,7 @@ record_restore() {
   while [ -e "$home/member.replaced.$number" ]; do number=$((number + 1)); done
   echo "member.replaced.$number" >"$stage/aside"
   [ ! -e "$unfinished" ] || touch "$stage/was-unfinished"
+  ! has_wal "$wal" || touch "$stage/had-data"
   touch "$stage/id.$1" "$stage/phase.ready"
   sync "$stage/aside" "$stage" "$home"
   record $restore_record "$2"
@@ -297,13 +356,20 @@ stop_for_restore() {
   mv -f "$stage/stopped.new" "$stage/stopped"
 }
 
+# can_rename FILE DIRECTORY. If not, mv would copy without a sync. A link fails for the same causes,
+# such as two mounts of one file system.
+can_rename() {
+  rm -f -- "$2/.restore-trial"
+  ln -T -- "$1" "$2/.restore-trial" 2>/dev/null && rm -f -- "$2/.restore-trial"
+}
+
 # move_files TO FILE...
 move_files() {
   target=$1
   shift
   [ $# != 0 ] || return 0
   make_dir "$target"
-  if is_same_disk "${1%/*}" "$target"; then
+  if can_rename "$1" "$target"; then
     mv -f -t "$target" -- "$@"
     sync "$target"
   else
@@ -364,6 +430,11 @@ remove_mark() {
 check_data_may_move() {
   process=$(systemctl show --value --property MainPID etcdd)
   [ "${process:-0}" = 0 ] || refuse "its member runs, so its data stays in place. Stop it first"
+  # Someone may have started it without systemd.
+  grep -lsx etcdd /proc/[0-9]*/comm | while read -r each; do
+    [ -z "$(find -L "${each%/*}/fd" -maxdepth 1 -samefile "$member/etcdd.lock" 2>/dev/null)" ] ||
+      refuse "another process uses $data: stop the member first"
+  done
   case $phase in emptying | filling)
     [ -e "$unfinished" ] || refuse "someone has replaced its data during the restore"
     ;;

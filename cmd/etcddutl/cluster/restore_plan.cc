@@ -40,7 +40,7 @@ class RestorePlanner {
     }
     // Even a member that fails just then must not turn this run into a second restore.
     if (!run_.adopted_id.empty()) return Refuse("a machine has changed during the restore");
-    if (const MaybeRestoreStep step = MakeWay()) return *step;
+    if (const MaybeRestoreStep step = has_served ? EndServed() : MakeWay()) return *step;
     return Prepare();
   }
 
@@ -99,20 +99,25 @@ class RestorePlanner {
            Find([&](const M& m) { return m.HasRecord() && m.choice.id != choice.id; }) == nullptr;
   }
 
-  // A restored member has served. If one has stopped or lost its data since, this is a new
-  // incident.
+  // Whether a member that has not switched may still do so: the others serve without it.
+  bool CanCatchUp(const M& m, const RestoreChoice& choice) const {
+    return facts_.has_quorum && facts_.revision >= choice.first_revision && m.has_stage &&
+           !m.has_served && !m.has_leader;
+  }
+
+  // A restored member has served. Whether the restore can bring all members to its data.
   bool CanFinish(const RestoreChoice& choice) const {
     const auto has_failed = [](const M& m) {
       if (m.is_removed || !m.fault.empty()) return false;
       return m.HasRecord() ? !m.has_data || (m.has_served && !m.runs) : !m.is_settled;
     };
-    const auto lacks_it = [](const M& m) {
-      return IsMember(m) && m.HasRecord() && m.phase != kSwitched;
+    const auto lacks_it = [&](const M& m) {
+      return IsMember(m) && m.HasRecord() && m.phase != kSwitched && !CanCatchUp(m, choice);
     };
     if (Find(lacks_it) != nullptr) return false;
     if (IsAdopted(choice)) return true;
     const bool serves_other_data = facts_.has_quorum && facts_.revision < choice.first_revision;
-    // This run must not begin a second restore after it has started the members.
+    // A run that has started the members reports this in Finish.
     if (serves_other_data && !run_.taken.contains(kStart)) return false;
     return IsOnlyAndRequested(choice) && Find(has_failed) == nullptr;
   }
@@ -167,6 +172,13 @@ class RestorePlanner {
           "revoke` ",
           "that is not applied yet"));
     }
+    const M* const newer = Find([](const M& m) { return IsMember(m) && !m.newer_files.empty(); });
+    if (newer != nullptr && Find(is_blank) != nullptr) {
+      return Refuse(absl::StrCat(
+          "this directory has not installed the present ", newer->newer_files, " of ", newer->name,
+          ", so it may be an older copy. Use the ", "newest copy. To install ",
+          Find(is_blank)->name, " from this one, add --overwrite"));
+    }
     return On(is_blank, kInstall, "Install ", " without a start");
   }
 
@@ -210,8 +222,14 @@ class RestorePlanner {
 
   RestoreStep Finish(const RestoreChoice& choice) const {
     const auto has_it = [](const M& m) { return IsMember(m) && m.HasRecord(); };
-    MaybeRestoreStep step;
-    if (!run_.taken.contains(kStart)) step = On(has_it, kStart, "Start ", "", choice);
+    const auto is_late = [&](const M& m) { return has_it(m) && m.phase != kSwitched; };
+    MaybeRestoreStep step = On(
+        [&](const M& m) {
+          return is_late(m) && !HasMovedData(m) && m.since_stop != SinceStop::kNothing;
+        },
+        kStop, "Stop ", "", choice);
+    if (!step) step = On(is_late, kSwitch, "Switch ", " to the restored data", choice);
+    if (!step && !run_.taken.contains(kStart)) step = On(has_it, kStart, "Start ", "", choice);
     if (step) return *step;
     if (const M* m = Find(IsUnreachedMember)) {
       return Unreached(*m, "Repeat the command when it answers");
@@ -239,20 +257,33 @@ class RestorePlanner {
     return stop ? stop : On(has_moved, kSwitchBack, "Put the old data back on ");
   }
 
-  // Ends an earlier restore that this run cannot continue.
+  // Nothing would tell the revision, nor whether the restored members serve.
+  MaybeRestoreStep AwaitAnswer() const {
+    if (facts_.has_quorum || Find(&M::has_leader) == nullptr) return std::nullopt;
+    return RestoreStep{
+        kWait, {}, absl::StrCat("Wait until the cluster answers (", facts_.cluster_fault, ")")};
+  }
+
+  // Ends a restore that has served, and that this run cannot finish. An operator who repeats the
+  // command does not ask for a second restore, which would discard the writes since the first.
+  MaybeRestoreStep EndServed() const {
+    MaybeRestoreStep step = AwaitAnswer();
+    const auto is_half_way = [](const M& m) {
+      return m.phase == kSwitching && m.has_stage && !m.runs && !m.has_served;
+    };
+    if (!step) step = On(is_half_way, kSwitchBack, "Put the old data back on ");
+    // The last record that remains must still show that there is no way back.
+    const std::string text = "End the earlier restore on ";
+    if (!step) step = On([](const M& m) { return m.HasRecord() && !m.has_served; }, kForget, text);
+    if (step) return step;
+    const bool is_repeated = Find([&](const M& m) {
+                               return m.has_served && m.choice.request == run_.request;
+                             }) != nullptr;
+    return On(&M::HasRecord, is_repeated ? kFinishAsIs : kForget, text);
+  }
+
+  // Gives up a restore that has not served, and that this run cannot continue.
   MaybeRestoreStep MakeWay() const {
-    if (Find(&M::has_served) != nullptr) {
-      MaybeRestoreStep step = On(
-          [](const M& m) {
-            return m.phase == kSwitching && m.has_stage && !m.runs && !m.has_served;
-          },
-          kSwitchBack, "Put the old data back on ");
-      // The last record that remains must still show that there is no way back.
-      const std::string text = "End the earlier restore on ";
-      if (!step)
-        step = On([](const M& m) { return m.HasRecord() && !m.has_served; }, kForget, text);
-      return step ? step : On(&M::HasRecord, kForget, text);
-    }
     if (MaybeRestoreStep step = TakeBack()) return step;
     const M* const m = Find(&M::has_stage);
     if (m == nullptr) return std::nullopt;
@@ -286,11 +317,7 @@ class RestorePlanner {
 
   // The first machine chooses the state. Each one finds a bump above the data on its own disk.
   RestoreStep Prepare() const {
-    // Nothing would tell the revision, nor whether the restored members serve.
-    if (!facts_.has_quorum && Find(&M::has_leader) != nullptr) {
-      return {
-          kWait, {}, absl::StrCat("Wait until the cluster answers (", facts_.cluster_fault, ")")};
-    }
+    if (const MaybeRestoreStep step = AwaitAnswer()) return *step;
     if (const MaybeRestoreStep step = RefuseToStop()) return *step;
     if (const MaybeRestoreStep step = Install()) return *step;
     const M& first = facts_.machines.front();
@@ -334,20 +361,29 @@ class RestorePlanner {
         const auto is_restored = [](const M& m) { return m.phase == kSwitched && m.has_data; };
         if (const MaybeRestoreStep step = On(is_restored, kStart, "Start ", " again")) return *step;
       }
-      if (served->phase == kSwitching) {
+      if (served->phase == kSwitching ||
+          (facts_.has_quorum && facts_.revision < served->choice.first_revision)) {
         return Refuse(absl::StrCat(
             "the data of ", served->name, " has changed during the restore, so it may have ",
-            "served. To keep that data, delete /etc/etcdd/.restore there. To set it aside, ",
-            "repeat the restore"));
+            "served. To keep that data, delete /etc/etcdd/.restore there. Or repeat the ",
+            "restore, which only ends it on all machines"));
       }
       return Refuse(absl::StrCat(
           served->name, " has served ", served->choice.state, ", so clients may have written to ",
           "it. Repeat the restore to finish it. The old data is in member.replaced.N"));
     }
-    if (const M* m = Find([](const M& each) { return HasMovedData(each) && !each.has_stage; })) {
-      return Refuse(absl::StrCat(
-          m->is_in_place ? "an earlier release has restored " : "member.restore is gone on ",
-          m->name, ", so there is no way back. Repeat the restore to finish it"));
+    if (const M* m = Find([](const M& each) {
+          return WasRestoredInPlace(each) || (HasMovedData(each) && !each.has_stage);
+        })) {
+      return Refuse(absl::StrCat(WasRestoredInPlace(*m) ? "an earlier release has restored "
+                                                        : "member.restore is gone on ",
+                                 m->name,
+                                 ", so there is no way back. Repeat the restore to finish it"));
+    }
+    if (const M* m = Find(&M::has_lost_old_data);
+        m != nullptr && BlockQuorum(&M::has_lost_old_data)) {
+      return Refuse(absl::StrCat("the old data is gone from member.replaced.N on ", m->name,
+                                 ". Put it back there, or repeat the restore to finish it"));
     }
     const M* const unreached = Find(IsUnreachedMember);
     // A machine that has lost its data cannot tell whether it has served.
@@ -414,7 +450,7 @@ void AssumeSuccess(const RestoreStep& step, M& m) {
   if (action == kDiscard || action == kGiveUp || action == kForget) m.has_stage = false;
   if (action == kGiveUp || action == kForget) {
     m.phase = kNone;
-    m.has_served = m.is_in_place = false;
+    m.has_served = m.is_in_place = m.follows_in_place = false;
   }
 }
 
@@ -427,6 +463,10 @@ void RestoreRun::Note(const RestoreStep& step) {
 
 bool RanBeforeRestore(const RestoreMachine& m) {
   return !HasMovedData(m) && (m.runs || (m.HasRecord() && m.ran_before));
+}
+
+bool WasRestoredInPlace(const RestoreMachine& m) {
+  return m.follows_in_place || (m.is_in_place && HasMovedData(m));
 }
 
 RestoreStep NextRestoreStep(const RestoreFacts& facts, const RestoreRun& run) {

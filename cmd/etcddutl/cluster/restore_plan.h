@@ -5,7 +5,8 @@
 //
 // Every machine has its restored data before the first one records the choice. All have recorded it
 // before the first member stops, all have stopped before the first one switches, and all have
-// switched before the first one starts.
+// switched before the first one starts. Once a restored member has served, a run with the same
+// request only ends that restore.
 //
 // Thread-safe: no state.
 
@@ -55,6 +56,7 @@ struct RestoreMachine {
   bool has_edited_settings = false;  // since the member's last start
   bool lacks_program = false;
   bool has_other_revocations = false;  // its machine or the directory has more than its folder
+  std::string newer_files;             // as in Machine, unless they may be overwritten
   bool is_left_behind = false;         // the cluster has gone on without it, as by a failover
   bool has_data = false;
   bool runs = false;
@@ -65,8 +67,10 @@ struct RestoreMachine {
   // These describe the record.
   RestorePhase phase = RestorePhase::kNone;
   RestoreChoice choice;
-  bool is_in_place = false;  // by 1.3.0 or 1.4.0, which built the data after the stop
-  bool has_stage = false;    // it has all that the switch needs, in both directions
+  bool is_in_place = false;        // by 1.3.0 or 1.4.0, which built the data after the stop
+  bool has_stage = false;          // it has all that the switch needs, in both directions
+  bool follows_in_place = false;   // its old data is what such a restore has left
+  bool has_lost_old_data = false;  // someone has taken away what the switch had set aside
   bool ran_before = false;
   bool was_started = false;  // on the restored data
   bool has_served = false;   // likewise
@@ -88,11 +92,12 @@ struct RestoreFacts {
 };
 
 enum class RestoreAction {
-  // These four end the run.
+  // These five end the run.
   kDone,
   kRefuse,
   kFinish,       // deletes the records; the cluster has the requested state
   kFinishStale,  // the same, but the cluster has moved on, so the request is not met
+  kFinishAsIs,   // the same, although some members do not serve the restored data
 
   kWait,
   kInstall,
@@ -146,5 +151,7 @@ std::vector<RestoreStep> PlanRestore(RestoreFacts facts, RestoreRun run);
 
 // For the machine's next record: whether its member ran on the data from before any restore.
 bool RanBeforeRestore(const RestoreMachine& m);
+// Likewise: whether a restore of 1.3.0 or 1.4.0 has moved that data.
+bool WasRestoredInPlace(const RestoreMachine& m);
 
 }  // namespace etcdd::utl::cluster

@@ -18,6 +18,7 @@ namespace etcdd::utl::cluster {
 namespace {
 
 constexpr char kRanWord[] = " ran";
+constexpr char kFollowsWord[] = " follows";
 // systemd kills a member that takes longer than 90 s to stop.
 constexpr int64_t kStopSecondsMax = 120;
 // As in restore.sh.
@@ -56,6 +57,7 @@ void DescribeStage(const Probe& stage, RestoreMachine& m) {
       (phase == "marking" && stage.Has("unfinished"))) {
     m.phase = RestorePhase::kSwitching;
   }
+  m.has_lost_old_data = stage.Has("lost-old-data");
   if (phase == "switched" || (!m.has_stage && m.was_started)) m.phase = RestorePhase::kSwitched;
   if (stage.Has("unchanged") || stage.Has("changed")) m.since_stop = SinceStop::kNothing;
   // The switch itself changes the files.
@@ -65,10 +67,10 @@ void DescribeStage(const Probe& stage, RestoreMachine& m) {
 
 }  // namespace
 
-std::string RestoreRecordText(const RestoreChoice& choice, bool ran_before) {
+std::string RestoreRecordText(const RestoreChoice& choice, bool ran_before, bool follows_in_place) {
   return absl::StrCat(choice.id, "\n", choice.request, "\n", choice.state, "\n",
                       absl::StrJoin(choice.flags, " "), "\n", choice.first_revision,
-                      ran_before ? kRanWord : "", "\n");
+                      follows_in_place ? kFollowsWord : "", ran_before ? kRanWord : "", "\n");
 }
 
 void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m) {
@@ -87,6 +89,10 @@ void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m) 
   } else {
     DescribeStage(stage, m);
   }
+  // Once that data has served, it is the old data like any other.
+  m.follows_in_place =
+      absl::StrContains(lines[4], kFollowsWord) &&
+      (m.phase != RestorePhase::kRecorded || stage.Has("unserved") || stage.Has("unfinished"));
   // A member deletes the mark when it begins to serve. Data that is gone may have served too.
   const bool could_start = m.was_started || m.phase == RestorePhase::kSwitched ||
                            (stage.Value("phase") == "unmarking" && !stage.Has("unfinished"));

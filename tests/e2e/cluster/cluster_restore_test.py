@@ -199,6 +199,66 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         for m in members:
             m.do("rm /run/fails")
 
+    def test_a_repeated_command_keeps_the_writes_to_the_restored_cluster(self):
+        desk, m1, m2, m3 = self.create()
+        desk.do(SAVE)
+        restore = RESTORE + " s.db --package etcdd.deb"
+        # The operator starts all by hand, although m3 has not switched.
+        self.interrupt([m3], "*phase.marking")
+        for m in self.members:
+            m.do("systemctl enable etcdd && systemctl start --no-block etcdd")
+        desk.insist("ETCDCTL_ENDPOINTS=10.0.0.1:2379 etcdctl put greeting first")
+        self.fails(restore, "had taken effect")
+        self.assert_all_have("first")
+
+        # m3 does not start, and gets a new machine.
+        self.wrap_program(m3, "systemctl", FAILS)
+        m3.write("/run/fails", "enable*")
+        self.fails(restore, "repeat the same command")
+        desk.insist("ETCDCTL_ENDPOINTS=10.0.0.1:2379 etcdctl put greeting second")
+        self.members[2] = self.replace(m3)
+        self.fails(restore, "has ended", "etcddutl cluster apply")
+        desk.do(APPLY + " --package etcdd.deb")
+        self.assert_all_have("second")
+
+    def test_old_data_that_was_moved_by_hand(self):
+        desk, m1 = self.create(1)
+        desk.do(SAVE)
+        self.interrupt([m1], "*phase.switched")
+        m1.do("cd /var/lib/etcdd && mv member.replaced.1 old")
+        self.fails(ABORT, "the old data is gone")
+        m1.do("cd /var/lib/etcdd && rm -r member && mv old member")
+        m1.do("systemctl enable etcdd && systemctl start etcdd")
+        self.fails(ABORT, "the data of m1 has changed")
+        self.fails(RESTORE + " s.db", "has ended")
+        desk.do(APPLY)
+        self.assert_all_have("later")
+
+    def test_an_older_copy_of_the_directory_installs_no_machine(self):
+        desk, _, m2 = self.create(2)
+        desk.do(f"cp -a cluster old && etcddutl init rotate trust && {APPLY} && {SAVE}")
+        self.members[1] = self.replace(m2)
+        restore = RESTORE + " s.db --package etcdd.deb --dir old"
+        self.fails(restore, "ca.crt of m1, so it may be an older copy")
+        self.assertIn("Install m2", desk.do(restore + " --overwrite --dry-run"))
+
+    def test_the_build_sees_the_machine_as_the_member_does(self):
+        self.mount_share()
+        desk, m1 = self.create(1, "--backup-url file:///mnt/backups/etcd")
+        await_archived(listed_on(m1, "--env-file /etc/default/etcdd"), 2, exactly=True)
+        self.assertRegex(self.fails(RESTORE + " --time -1h"), r"give --time \d{4}-")
+        # An outdated entry is no obstacle.
+        m1.write("/etc/fstab", "/dev/vdb1 /var/lib/etcdd ext4 nofail 0 2\n")
+        m1.do("systemctl stop etcdd && mkdir /var/lib/etcdd/member.new")
+        self.wrap_ssh("export https_proxy=http://127.0.0.1:1")
+        self.wrap_program(m1, "nice", '[ -z "$https_proxy" ] || exit 1')
+        desk.do(RESTORE)
+        m1.do("cd /var/lib/etcdd && test ! -e member.new && test ! -e member/snap/etcdd.revisions")
+        m1.do("systemctl stop etcdd && rm -r /var/lib/etcdd/member*")
+        self.fails(RESTORE, "is not mounted")
+        self.assertIn("is not mounted",
+                      m1.run("etcddutl restore --env-file /etc/default/etcdd --dry-run")[1])
+
     def test_a_new_machine_gets_the_disk_of_an_interrupted_restore(self):
         desk, m1, m2 = self.create(2)
         desk.do("etcddutl init client app && cp -r cluster old && etcddutl init revoke app")
@@ -262,6 +322,11 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         m1.write("/etc/etcdd/.restore", record + "restored\n")
         self.fails(ABORT, "an earlier release has restored m1")
         self.assertEqual(m2.servers(), [])
+        self.wrap_program(m2, "mv", FAILS)
+        m2.write("/run/fails", "*phase.marking")
+        self.assertNotIn("--abort", self.fails(RESTORE + " s.db", "The restore has not ended"))
+        self.fails(ABORT, "an earlier release has restored m1")
+        m2.do("rm /run/fails")
         self.assertNotIn("Warning", desk.do(RESTORE + " s.db"))
         self.assert_all_have("hello")
 

@@ -1,4 +1,4 @@
-#include "server/daemon/missing_mount.h"
+#include "server/datadir/missing_mount.h"
 
 #include <mntent.h>
 

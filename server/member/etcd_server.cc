@@ -347,6 +347,9 @@ void EtcdServer::MakeRequestPath() {
                                                     .member = this,
                                                     .applied_term = &own_.apply->term()},
                                        own_.identity);
+  const auto set_owner = [this](ProposalId id, base::MemoryOwner* owner) {
+    own_.proposals->SetOwner(id, owner);
+  };
   own_.writes =
       std::make_unique<Writes>(Writes::Parts{.store = &store(),
                                              .auth = &auth(),
@@ -362,7 +365,8 @@ void EtcdServer::MakeRequestPath() {
                                              .reader = parts_.reader,
                                              .quotas = &prefix_quotas(),
                                              .deletions = &own_.memory->deletions(),
-                                             .decider = parts_.decider},
+                                             .decider = parts_.decider,
+                                             .set_owner = set_owner},
                                Writes::Options{.small_deletion_keys = options_.changes_at_once_max,
                                                .value_bytes_max = options_.request_bytes_max});
   own_.maintenance = std::make_unique<Maintenance>(Maintenance::Parts{

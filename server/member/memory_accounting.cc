@@ -47,6 +47,14 @@ uint64_t MemoryAccounting::Reconcile(uint64_t process_bytes, absl::FunctionRef<u
          parse_admission_.excess_bytes() + Positive(clients_.held() + deletions_.bytes());
 }
 
+uint64_t MemoryAccounting::SpareBytes() const {
+  if (budget_.limit_bytes == 0) return UINT64_MAX;
+  const uint64_t taken = kProgramBytes + member_.store().stats().key_bytes + booked_beside_store_ +
+                         parts_.state->backend()->MemoryBytes() +
+                         Positive(clients_.lasting.bytes());
+  return Less(UsableBytes(budget_.sized_for_bytes()), taken);
+}
+
 // Clients keep a little whatever else grows, or nobody could compact or delete.
 uint64_t MemoryAccounting::OpenBytesMax(uint64_t taken_bytes) const {
   const uint64_t reserve = budget_.transient_bytes_min;

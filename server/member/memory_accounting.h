@@ -50,6 +50,8 @@ class MemoryAccounting {
   void SetBudget(const MemoryBudget& memory);
   const MemoryBudget& budget() const { return budget_; }
   std::vector<MemoryPart> Parts() const;
+  // What one request could take in all, once other requests have ended and cached values are gone.
+  uint64_t SpareBytes() const;
   IndexGuard& index_guard() { return index_guard_; }
   ParseAdmission& parse_admission() { return parse_admission_; }
   // Set aside for deletions that are not answered yet.

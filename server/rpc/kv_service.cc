@@ -63,8 +63,10 @@ void Put(RequestTo<KvParts> request) {
   const KvParts* const parts = request.Admit(Effect::kWrite);
   if (parts == nullptr) return;
   const auth::AuthInfo& who = request.who();
-  std::move(request).AnswerWrite(
-      [&](server::Done done) { return parts->writes->Put(*put, body, std::move(done), who); });
+  base::MemoryOwner* const owner = request.memory_owner();
+  std::move(request).AnswerWrite([&](server::Done done) {
+    return parts->writes->Put(*put, body, std::move(done), who, owner);
+  });
 }
 
 void DeleteRange(RequestTo<KvParts> request) {
@@ -76,8 +78,10 @@ void DeleteRange(RequestTo<KvParts> request) {
   const KvParts* const parts = request.Admit(Effect::kWrite);
   if (parts == nullptr) return;
   const auth::AuthInfo& who = request.who();
-  std::move(request).AnswerWrite(
-      [&](server::Done done) { return parts->writes->DeleteRange(body, std::move(done), who); });
+  base::MemoryOwner* const owner = request.memory_owner();
+  std::move(request).AnswerWrite([&](server::Done done) {
+    return parts->writes->DeleteRange(body, std::move(done), who, owner);
+  });
 }
 
 // `turn.body`: empty for a narrow Txn.
@@ -88,6 +92,7 @@ void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::Tx
     if (parts == nullptr) return;
     const std::string_view body = request.body();
     const auth::AuthInfo& who = request.who();
+    base::MemoryOwner* const owner = request.memory_owner();
     return std::move(request).AnswerWrite(
         [&](server::Done done) {
           if (turn.booking != nullptr) {
@@ -96,8 +101,8 @@ void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::Tx
               then(std::move(status), std::move(reply));
             };
           }
-          if (turn.body.empty()) return parts->writes->Txn(*txn, body, std::move(done), who);
-          return parts->writes->WideTxn(txn, turn.body, std::move(done), who);
+          if (turn.body.empty()) return parts->writes->Txn(*txn, body, std::move(done), who, owner);
+          return parts->writes->WideTxn(txn, turn.body, std::move(done), who, owner);
         },
         /*long_answer=*/true);
   }
@@ -121,24 +126,32 @@ void ServeNarrowTxn(RequestTo<KvParts> request, std::shared_ptr<void> booking) {
   ServeTxn(std::move(request), std::move(txn), {{}, std::move(booking)});
 }
 
-// What a narrow Txn must book, or 0. Most are freed within this iteration of the loop, or take
-// little more than their bytes, which the front end has counted.
-uint64_t BytesToBook(std::string_view body) {
-  if (body.size() <= kShortTxnBytesMax) return 0;
-  const TxnCost cost = CostOfTxn(body);
-  const uint64_t unbooked = std::max(kUnbookedTxnBytesMax, kUnbookedTxnCopiesMax * body.size());
-  return cost.stays_parsed() && cost.peak_bytes > unbooked ? cost.peak_bytes : 0;
+// Most narrow Txns are freed within this iteration of the loop, or take little more than their
+// bytes, which the front end has counted.
+bool NeedsBooking(const TxnCost& cost, size_t body_bytes) {
+  const uint64_t unbooked = std::max(kUnbookedTxnBytesMax, kUnbookedTxnCopiesMax * body_bytes);
+  return cost.stays_parsed() && cost.peak_bytes > unbooked;
 }
 
 void Txn(RequestTo<KvParts> request, server::ParseAdmission* admission, WideTxnQueue* wide) {
-  if (apply::IsWideTxn(request.body())) {
-    return wide->Add(request, [request](auto txn, const WideTxnQueue::Turn& turn) {
+  const std::string_view body = request.body();
+  const bool is_wide = apply::IsWideTxn(body);
+  const TxnCost cost = is_wide || body.size() > kShortTxnBytesMax ? CostOfTxn(body) : TxnCost();
+  if (!is_wide && !NeedsBooking(cost, body.size())) {
+    return ServeNarrowTxn(std::move(request), nullptr);
+  }
+  // Without a quorum, earlier Txns keep their bookings until they time out.
+  if (!cost.is_local() && !request.follows_cluster()) {
+    return request.RunAgainWith(QuorumWait::Need::kCluster);
+  }
+  if (is_wide) {
+    return wide->Add(request, cost, [request](auto txn, const WideTxnQueue::Turn& turn) {
       ServeTxn(request, std::move(txn), turn);
     });
   }
-  const uint64_t bytes = BytesToBook(request.body());
-  if (bytes == 0) return ServeNarrowTxn(std::move(request), nullptr);
-  admission->Ask(request.memory_owner(), bytes, /*is_wide=*/false, [request](auto booking) {
+  using Kind = server::ParseAdmission::Kind;
+  const Kind kind = cost.is_local() ? Kind::kLocalRead : Kind::kNarrow;
+  admission->Ask(request.memory_owner(), cost.peak_bytes, kind, [request](auto booking) {
     if (!booking.ok()) return request.Finish(booking.status());
     if (request.cancelled()) return request.Finish(absl::CancelledError("context canceled"));
     (*booking)->MoveTo(server::ParseAdmission::Stage::kAnswering);

@@ -67,6 +67,7 @@ class Request {
   bool is_on_refusing_learner() const { return authorizer().server()->refuses_as_learner(); }
   // Only a kLocalRead is admitted then.
   bool lacks_leader() const { return serving().obstacle() == server::Obstacle::kNoLeader; }
+  bool follows_cluster() const { return serving().follows_cluster(); }
   // Runs the handler once the member has what is needed, or refuses the request.
   void RunAgainWith(QuorumWait::Need need) const;
 
@@ -95,7 +96,6 @@ class Request {
     Call* const waiting = call_.get();  // the callback keeps it
     const server::ProposalId id = propose(std::move(*this).Answer());
     if (id == 0) return;
-    server->proposals().SetOwner(id, waiting->memory_owner());
     if (long_answer || !server->has_leader()) {
       waiting->OnCancel([server, id] { server->proposals().Withdraw(id); });
     } else {

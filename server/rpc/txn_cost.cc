@@ -57,7 +57,8 @@ class Walk {
     for (WireField field; TakeField(&op, &field);) {
       if (!field.has_bytes) continue;
       if (field.number == RequestOp::kRequestRangeFieldNumber) {
-        Leaf(kObjectBytes<etcdserverpb::RangeRequest>, field.bytes);
+        cost.linearizable |= !Leaf(kObjectBytes<etcdserverpb::RangeRequest>, field.bytes,
+                                   etcdserverpb::RangeRequest::kSerializableFieldNumber);
         bytes += kResponseBytes + Read();
       } else if (field.number == RequestOp::kRequestPutFieldNumber) {
         bytes += Change<etcdserverpb::PutRequest>(field.bytes);

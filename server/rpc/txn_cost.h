@@ -5,6 +5,7 @@
 //
 // Thread-safe.
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
 
@@ -15,9 +16,14 @@ struct TxnCost {
   uint64_t peak_bytes = 0;    // with what it takes to check it and to carry it out
   bool writes = false;        // as !IsReadOnlyTxn
   bool reads = false;         // its answer may have pairs
+  bool linearizable = false;  // one of its ranges is
 
   // Whether the parsed request may still exist while the answer waits for a reader.
   bool stays_parsed() const { return reads || !writes; }
+  // Whether the member can answer it without the others.
+  bool is_local() const { return !writes && !linearizable; }
+  // For a refusal. peak_bytes adds up steps that do not overlap, and lists that may double.
+  uint64_t likely_bytes() const { return std::max(parsed_bytes, peak_bytes / 2); }
 };
 
 // Allocates nothing. It ignores the bytes from a malformed field on, as no parser gets further.

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "proto/parse_request.h"
 #include "server/apply/request_reader.h"
 #include "server/apply/wide_txn.h"
@@ -24,6 +25,17 @@ using Stage = server::ParseAdmission::Stage;
 // A Txn that takes more is checked before it is built too, so that an invalid one takes nothing.
 constexpr uint64_t kUncheckedTxnBytesMax = 16 << 20;
 
+// ParseAdmission lets a Txn of any size run once it is alone.
+absl::Status CheckFits(uint64_t bytes, const server::MemoryAccounting& memory) {
+  if (bytes <= memory.budget().transient_bytes_min) return absl::OkStatus();
+  const uint64_t spare = memory.SpareBytes();
+  if (bytes <= spare) return absl::OkStatus();
+  return absl::ResourceExhaustedError(absl::StrCat(
+      "etcdserver: nothing is changed: the txn takes about ", bytes,
+      " bytes of memory, and this member has ", spare,
+      " beside its keys; send fewer operations at a time, or raise this member's memory limit"));
+}
+
 }  // namespace
 
 class WideTxnQueue::Parsed {
@@ -35,12 +47,15 @@ class WideTxnQueue::Parsed {
   bool writes() const { return cost_.writes; }
   bool has_trial() const { return cost_.writes && cost_.reads; }
   bool needs_freed_memory() const { return cost_.peak_bytes > apply::kFreshMemoryTxnBytes; }
-  // On the worker.
-  absl::Status Read(std::string_view body, int ops_max, uint64_t bytes_max) {
+  uint64_t likely_bytes() const { return cost_.likely_bytes(); }
+  // On the worker. `fits` is returned if it is an error.
+  absl::Status Read(std::string_view body, int ops_max, uint64_t bytes_max,
+                    const absl::Status& fits) {
     const base::InLoopArena in_loop_arena;
     if (cost_.parsed_bytes > kUncheckedTxnBytesMax) {
       ETCDD_RETURN_IF_ERROR(CheckTxnBytes(body, ops_max));
     }
+    ETCDD_RETURN_IF_ERROR(fits);
     if (needs_freed_memory()) base::ReturnFreedMemory();
     txn_ = apply::NewWideTxn();
     if (!proto::ParseRequest(body, txn_.get())) return MalformedRequest();
@@ -66,8 +81,7 @@ class WideTxnQueue::Parsed {
   std::optional<std::string> rewritten_;
 };
 
-void WideTxnQueue::Add(Request request, Serve serve) {
-  const TxnCost cost = CostOfTxn(request.body());
+void WideTxnQueue::Add(Request request, const TxnCost& cost, Serve serve) {
   // The check of a reader's permissions parses the request again.
   const bool is_parsed_twice = !cost.writes && member_->auth().enabled();
   const uint64_t bytes = cost.peak_bytes + (is_parsed_twice ? cost.parsed_bytes : 0);
@@ -79,7 +93,7 @@ void WideTxnQueue::Add(Request request, Serve serve) {
     Parse(std::move(request), std::make_shared<Parsed>(*std::move(booking), cost),
           std::move(serve));
   };
-  member_->memory().parse_admission().Ask(owner, bytes, /*is_wide=*/true,
+  member_->memory().parse_admission().Ask(owner, bytes, server::ParseAdmission::Kind::kWide,
                                           lifetime_.Guard(std::move(parse)));
 }
 
@@ -87,8 +101,9 @@ void WideTxnQueue::Parse(Request request, std::shared_ptr<Parsed> parsed, Serve 
   base::Executor* const worker = parsed->writes() ? decider_ : reader_;
   // The worker borrows both: they belong to the loop.
   auto read = [lent = parsed.get(), body = request.body(), ops_max = request.options().txn_ops_max,
-               bytes_max = request.options().request_bytes_max] {
-    return lent->Read(body, ops_max, bytes_max);
+               bytes_max = request.options().request_bytes_max,
+               fits = CheckFits(parsed->likely_bytes(), member_->memory())] {
+    return lent->Read(body, ops_max, bytes_max, fits);
   };
   auto then = [this, request = std::move(request), parsed = std::move(parsed),
                serve = std::move(serve)](absl::Status status) mutable {

@@ -15,6 +15,7 @@
 #include "server/base/strand.h"
 #include "server/member/admission/parse_admission.h"
 #include "server/rpc/request.h"
+#include "server/rpc/txn_cost.h"
 
 namespace etcdd::rpc {
 
@@ -35,7 +36,7 @@ class WideTxnQueue {
       : member_(member), reader_(reader), decider_(decider) {}
 
   // Calls `serve` later, or finishes a request that is not valid or gets no memory.
-  void Add(Request request, Serve serve);
+  void Add(Request request, const TxnCost& cost, Serve serve);
 
  private:
   class Parsed;

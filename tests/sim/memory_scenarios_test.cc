@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "proto/rpc.pb.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/member/memory_accounting.h"
+#include "server/member/status/serving.h"
 #include "tests/sim/scenario.h"
 
 namespace etcdd::sim {
@@ -87,6 +89,44 @@ TEST_F(MemoryScenario, WideTxnsShareTheirCommits) {
     EXPECT_LT(Now() - began, kTxns / 2 * round_trip);
     EXPECT_EQ(member->server().memory().parse_admission().bytes(), 0u);
   }
+  Finish();
+}
+
+TEST_F(MemoryScenario, TxnsDoNotWaitForTheBookingsOfWritesThatCannotCommit) {
+  Start(3);
+  SimMember* const member = Follower();
+  base::ClientMemory& memory = *member->server().client_memory();
+  memory.open_bytes_max = 2'000'000;
+  memory.reserve_bytes = 1'000'000;
+  const auto owner = std::make_shared<base::MemoryOwner>();
+  etcdserverpb::TxnRequest read;
+  for (int i = 0; i < 127; ++i) {
+    etcdserverpb::RangeRequest& range = *read.add_success()->mutable_request_range();
+    range.set_key("k");
+    range.set_serializable(true);
+  }
+  etcdserverpb::TxnRequest write = read;
+  write.add_success()->mutable_request_delete_range()->set_key("none");
+  const auto send = [&](const etcdserverpb::TxnRequest& txn) {
+    auto answer = std::make_shared<absl::Status>(absl::UnknownError("it waits"));
+    RequestOptions options;
+    options.method = "/etcdserverpb.KV/Txn";
+    options.message = txn.SerializeAsString();
+    options.from_go_client = true;
+    options.owner = owner;
+    options.on_end = [answer](const absl::Status& status, const Position&) { *answer = status; };
+    member->requests().Start(std::move(options));
+    return answer;
+  };
+  Cut(member, true);
+  for (int i = 0; i < 30; ++i) send(write);
+  ASSERT_TRUE(
+      RunUntil(absl::Seconds(5), [&] { return !member->server().serving().follows_cluster(); }));
+  const auto of_read = send(read);
+  const auto of_write = send(write);
+  RunFor(absl::Milliseconds(200));
+  EXPECT_EQ(*of_read, absl::OkStatus());
+  EXPECT_TRUE(base::IsRetryElsewhere(*of_write)) << *of_write;
   Finish();
 }
 

@@ -61,12 +61,14 @@ ParseAdmission::ParseAdmission(base::Strand* strand, const base::Clock* clock,
       clock_(clock),
       clients_(clients),
       is_applying_(std::move(is_applying)),
+      local_(clock, timeout),
       narrow_(clock, timeout),
       wide_(clock, timeout),
       large_(clock, timeout) {}
 
 uint64_t ParseAdmission::BookedBytes() const {
-  return narrow_.bytes + wide_.bytes + large_.bytes + (proposed_.empty() ? 0 : *proposed_.rbegin());
+  return local_.bytes + narrow_.bytes + wide_.bytes + large_.bytes +
+         (proposed_.empty() ? 0 : *proposed_.rbegin());
 }
 
 uint64_t ParseAdmission::Room() const {
@@ -133,16 +135,16 @@ AdmissionQueue::Decision ParseAdmission::Decide(const Lane& lane,
   const bool fits_beside_caches =
       evictable_ == 0 || needed + evictable_ <= Room() ||
       txn.bytes <= Positive(clients_->resident_bytes_max - clients_->held());
-  if (&lane == &narrow_ || fits_beside_caches) return {};
+  if (&lane == &local_ || &lane == &narrow_ || fits_beside_caches) return {};
   wanted_ = std::max(wanted_, txn.bytes);
   return {Turn::kAllWait, /*lacks_memory=*/true};
 }
 
-void ParseAdmission::Ask(base::MemoryOwner* owner, uint64_t bytes, bool is_wide,
+void ParseAdmission::Ask(base::MemoryOwner* owner, uint64_t bytes, Kind kind,
                          OnBooking on_booking) {
   if (!stopped_.ok()) return on_booking(stopped_);
-  Lane* lane = &narrow_;
-  if (is_wide) lane = bytes > kWideBytesMax ? &large_ : &wide_;
+  Lane* lane = kind == Kind::kLocalRead ? &local_ : &narrow_;
+  if (kind == Kind::kWide) lane = bytes > kWideBytesMax ? &large_ : &wide_;
   auto book = [this, lane, then = std::move(on_booking)](
                   absl::StatusOr<base::MemoryQueue::Permit> permit) mutable {
     if (!permit.ok()) return then(permit.status());
@@ -153,14 +155,16 @@ void ParseAdmission::Ask(base::MemoryOwner* owner, uint64_t bytes, bool is_wide,
 }
 
 bool ParseAdmission::HasWaiting() const {
-  return narrow_.queue.waiting() + wide_.queue.waiting() + large_.queue.waiting() > 0;
+  return local_.queue.waiting() + narrow_.queue.waiting() + wide_.queue.waiting() +
+             large_.queue.waiting() >
+         0;
 }
 
 void ParseAdmission::LetIn() {
   // A request that asks from a callback is served by the running check, or by the next.
   if (!std::exchange(letting_in_, true)) {
     wanted_ = 0;
-    for (Lane* const lane : {&narrow_, &wide_, &large_}) {
+    for (Lane* const lane : {&local_, &narrow_, &wide_, &large_}) {
       lane->queue.LetIn([&](const auto& next) { return Decide(*lane, next); });
     }
     if (!HasWaiting()) wanted_ = 0;
@@ -185,7 +189,7 @@ void ParseAdmission::LetInSoon() {
 
 void ParseAdmission::Stop(const absl::Status& status) {
   stopped_ = status;
-  for (Lane* const lane : {&narrow_, &wide_, &large_}) lane->queue.RefuseAll(status);
+  for (Lane* const lane : {&local_, &narrow_, &wide_, &large_}) lane->queue.RefuseAll(status);
 }
 
 }  // namespace etcdd::server

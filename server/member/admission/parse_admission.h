@@ -7,6 +7,7 @@
 // connections. Large Txns may take that rest too. One that needs still more runs alone, or beside
 // those whose clients still read earlier replies. This excess counts for the process, so that
 // cached values make way, but not for the pool, so that it gets no other request refused.
+// A Txn that would not fit even then is refused before it is parsed (rpc/wide_txn_queue.cc).
 //
 // A booking may last as long as its client's link is slow. So clients that hold one already get
 // more only within a quarter; beyond it they wait for their own. That wait times out only if
@@ -43,6 +44,11 @@ class ParseAdmission {
   struct Lane;
 
  public:
+  enum class Kind {
+    kLocalRead,  // narrow and serializable, so it must not wait for those that need a quorum
+    kNarrow,
+    kWide,  // see apply/wide_txn.h
+  };
   // In order. A booking may skip stages.
   enum class Stage {
     kPreparing,  // workers parse and check it; only a few are here at a time
@@ -76,8 +82,8 @@ class ParseAdmission {
                  absl::Duration timeout, std::function<bool()> is_applying);
 
   // Calls `on_booking` now or later. It gets an error if the wait times out (admission_queue.h), or
-  // if the server stops. `is_wide`: see apply/wide_txn.h.
-  void Ask(base::MemoryOwner* owner, uint64_t bytes, bool is_wide, OnBooking on_booking);
+  // if the server stops.
+  void Ask(base::MemoryOwner* owner, uint64_t bytes, Kind kind, OnBooking on_booking);
   // Fails all waiting and future requests with `status`.
   void Stop(const absl::Status& status);
 
@@ -123,6 +129,7 @@ class ParseAdmission {
   const std::function<bool()> is_applying_;
   base::MemoryAccount in_pool_{&clients_->transient};
   base::MemoryAccount excess_;
+  Lane local_;
   Lane narrow_;
   Lane wide_;
   Lane large_;

@@ -40,46 +40,52 @@ struct Writes::HeldChange {
         kind(change.kind),
         body(change.body),
         who(change.who),
+        owner(change.owner),
         done(std::move(then)) {}
-  Change change() const { return {*txn, kind, body, who, is_wide ? txn : nullptr}; }
+  Change change() const { return {*txn, kind, body, who, owner, is_wide ? txn : nullptr}; }
 
   const bool is_wide;
   const std::shared_ptr<const etcdserverpb::TxnRequest> txn;
   const apply::RequestKind kind;
   const std::string body;
   const auth::AuthInfo who;
+  base::MemoryOwner* const owner;
   Done done;
   etcdserverpb::TxnRequest reads;
   ProposalId id = 0;
 };
 
 ProposalId Writes::ProposePut(const apply::PutView& put, std::string_view body, Done done,
-                              const auth::AuthInfo& who) {
+                              const auth::AuthInfo& who, base::MemoryOwner* owner) {
   const auto added = parts_.index_guard->CheckPut(put.key, put.lease, *parts_.store);
   if (!added.ok()) return Refuse(DenialOr(added.status(), who, put), std::move(done));
   const int64_t cost = apply::PutCost(put.key.size(), put.value.size());
   return Expect(
       parts_.member->ProposeWithinQuota(apply::RequestKind::kPut, body, cost, std::move(done), who),
-      *added);
+      owner, *added);
 }
 
-ProposalId Writes::DeleteRange(std::string_view body, Done done, const auth::AuthInfo& who) {
+ProposalId Writes::DeleteRange(std::string_view body, Done done, const auth::AuthInfo& who,
+                               base::MemoryOwner* owner) {
   const auto request = apply::ParseDeleteRange(body);
   if (!request || request->range_end.empty()) {
-    return parts_.member->Propose(apply::RequestKind::kDeleteRange, body, std::move(done),
-                                  Proposer::kAnyone, who);
+    return Expect(parts_.member->Propose(apply::RequestKind::kDeleteRange, body, std::move(done),
+                                         Proposer::kAnyone, who),
+                  owner);
   }
   etcdserverpb::TxnRequest txn;
   auto* const range = txn.add_success()->mutable_request_delete_range();
   range->set_key(request->key.data(), request->key.size());
   range->set_range_end(request->range_end.data(), request->range_end.size());
   range->set_prev_kv(request->prev_kv);
-  return CheckReply({txn, apply::RequestKind::kDeleteRange, body, who}, std::move(done));
+  return CheckReply({txn, apply::RequestKind::kDeleteRange, body, who, owner}, std::move(done));
 }
 
 ProposalId Writes::WideTxn(std::shared_ptr<const etcdserverpb::TxnRequest> request,
-                           std::string_view body, Done done, const auth::AuthInfo& who) {
-  return CheckReply({*request, apply::RequestKind::kTxn, body, who, request}, std::move(done));
+                           std::string_view body, Done done, const auth::AuthInfo& who,
+                           base::MemoryOwner* owner) {
+  return CheckReply({*request, apply::RequestKind::kTxn, body, who, owner, request},
+                    std::move(done));
 }
 
 template <typename Measure, typename Then>
@@ -139,7 +145,8 @@ ProposalId Writes::TryReply(const Change& change, etcdserverpb::TxnRequest reads
                      " bytes that this member has memory for; ask for fewer keys at a time"));
     held->done(DenialOr(std::move(too_long), held->who, *held->txn), {});
   };
-  parts_.reads->ReadOnlyTxn({.request = &held->reads, .serializable = true}, then);
+  parts_.reads->ReadOnlyTxn({.request = &held->reads, .serializable = true, .owner = held->owner},
+                            then);
   return held->id;
 }
 
@@ -198,8 +205,9 @@ ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done 
   if (change.kind == apply::RequestKind::kDeleteRange) {
     absl::Status room = AdmitDeletion(deletion, &done);
     if (!room.ok()) return Refuse(DenialOr(std::move(room), who, request), std::move(done));
-    return parts_.member->Propose(change.kind, change.body, std::move(done), Proposer::kAnyone,
-                                  who);
+    return Expect(
+        parts_.member->Propose(change.kind, change.body, std::move(done), Proposer::kAnyone, who),
+        change.owner);
   }
   const membership::Version level = parts_.versions->level();
   absl::Status allowed = apply::CheckTxnForLog(level, request);
@@ -218,10 +226,11 @@ ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done 
   if (!room.ok()) return Refuse(DenialOr(std::move(room), who, request), std::move(done));
   return Expect(parts_.member->ProposeWithinQuota(change.kind, change.body, apply::TxnCost(request),
                                                   std::move(done), who),
-                *added);
+                change.owner, *added);
 }
 
-ProposalId Writes::Expect(ProposalId id, uint64_t added_bytes) {
+ProposalId Writes::Expect(ProposalId id, base::MemoryOwner* owner, uint64_t added_bytes) {
+  if (id != 0 && owner != nullptr) parts_.set_owner(id, owner);
   if (id != 0 && added_bytes != 0) parts_.index_guard->Expect(id, added_bytes);
   return id;
 }

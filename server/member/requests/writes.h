@@ -44,6 +44,7 @@ class Writes {
     const apply::PrefixQuotas* quotas = nullptr;  // null: only apply asks them
     base::MemoryAccount* deletions = nullptr;     // set aside until they are answered
     base::Executor* decider = nullptr;            // where apply parses a wide Txn
+    std::function<void(ProposalId, base::MemoryOwner*)> set_owner;  // as in Proposals
   };
   struct Options {
     int64_t small_deletion_keys = 0;  // a deletion of so many keys always fits, if they are short
@@ -53,17 +54,19 @@ class Writes {
 
   // `body` is the serialized request; it must stay valid until these return. While authentication
   // is on, kNobody is refused. A write that waits to be measured, or for a second look at its
-  // quotas, has no id yet, and cannot be withdrawn.
+  // quotas, has no id yet, and cannot be withdrawn. `owner` holds the memory of a long reply, and
+  // must live as long as `done`.
   ProposalId Put(const apply::PutView& put, std::string_view body, Done done,
-                 const auth::AuthInfo& who = auth::kNobody);
+                 const auth::AuthInfo& who = auth::kNobody, base::MemoryOwner* owner = nullptr);
   ProposalId DeleteRange(std::string_view body, Done done,
-                         const auth::AuthInfo& who = auth::kNobody);
+                         const auth::AuthInfo& who = auth::kNobody,
+                         base::MemoryOwner* owner = nullptr);
   ProposalId Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
-                 const auth::AuthInfo& who = auth::kNobody);
+                 const auth::AuthInfo& who = auth::kNobody, base::MemoryOwner* owner = nullptr);
   // The same for a wide one (apply/wide_txn.h). It is measured on reader(), and only apply asks the
   // quotas of prefixes.
   ProposalId WideTxn(std::shared_ptr<const etcdserverpb::TxnRequest> request, std::string_view body,
-                     Done done, const auth::AuthInfo& who);
+                     Done done, const auth::AuthInfo& who, base::MemoryOwner* owner = nullptr);
   base::Executor* reader() const { return parts_.reader; }
   base::Executor* decider() const { return parts_.decider; }
 
@@ -74,6 +77,7 @@ class Writes {
     apply::RequestKind kind;
     std::string_view body;
     const auth::AuthInfo& who;
+    base::MemoryOwner* owner;
     std::shared_ptr<const etcdserverpb::TxnRequest> wide = nullptr;  // owns a wide `txn`
   };
   struct HeldChange;
@@ -85,7 +89,7 @@ class Writes {
                              const auth::AuthInfo* caller) const;
 
   ProposalId ProposePut(const apply::PutView& put, std::string_view body, Done done,
-                        const auth::AuthInfo& who);
+                        const auth::AuthInfo& who, base::MemoryOwner* owner);
   // Calls `then(change, measure(change.txn), done)`. `measure` runs on the reader if it is long.
   template <typename Measure, typename Then>
   ProposalId AfterMeasuring(const Change& change, bool is_long, Done done, Measure measure,
@@ -103,8 +107,8 @@ class Writes {
   // Sets memory aside for the deletion until `*done` has run, or refuses it.
   absl::Status AdmitDeletion(const Deletion& deletion, Done* done);
   absl::Status CheckKeptValues(const etcdserverpb::TxnRequest& request, uint64_t body_bytes) const;
-  // Returns `id`.
-  ProposalId Expect(ProposalId id, uint64_t added_bytes);
+  // Tells the accounts of a write that has been proposed. Returns `id`.
+  ProposalId Expect(ProposalId id, base::MemoryOwner* owner, uint64_t added_bytes = 0);
   bool knows_memory() const { return parts_.memory->limit_bytes != 0 && parts_.process_bytes; }
   // If `who` may not make the change, the error that apply would give. A refusal for lack of room
   // reveals that keys exist, so such a user must not see `otherwise`.

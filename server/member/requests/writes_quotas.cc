@@ -22,32 +22,32 @@ constexpr int64_t kComparedKeysForQuotaMax = 256;
 }  // namespace
 
 ProposalId Writes::Put(const apply::PutView& put, std::string_view body, Done done,
-                       const auth::AuthInfo& who) {
-  if (JudgeByQuotas(put, nullptr).ok()) return ProposePut(put, body, std::move(done), who);
-  parts_.member->LinearizableRead(
-      [this, body = std::string(body), who, done = std::move(done)](absl::Status status) mutable {
-        if (!status.ok()) return done(std::move(status), {});
-        const apply::PutView held = apply::ParsePut(body).value_or(apply::PutView());
-        status = DenialOr(absl::OkStatus(), who, held);
-        if (status.ok()) status = JudgeByQuotas(held, &who);
-        if (!status.ok()) return done(std::move(status), {});
-        ProposePut(held, body, std::move(done), who);
-      });
+                       const auth::AuthInfo& who, base::MemoryOwner* owner) {
+  if (JudgeByQuotas(put, nullptr).ok()) return ProposePut(put, body, std::move(done), who, owner);
+  parts_.member->LinearizableRead([this, body = std::string(body), who, owner,
+                                   done = std::move(done)](absl::Status status) mutable {
+    if (!status.ok()) return done(std::move(status), {});
+    const apply::PutView held = apply::ParsePut(body).value_or(apply::PutView());
+    status = DenialOr(absl::OkStatus(), who, held);
+    if (status.ok()) status = JudgeByQuotas(held, &who);
+    if (!status.ok()) return done(std::move(status), {});
+    ProposePut(held, body, std::move(done), who, owner);
+  });
   return 0;
 }
 
 ProposalId Writes::Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
-                       const auth::AuthInfo& who) {
+                       const auth::AuthInfo& who, base::MemoryOwner* owner) {
   if (JudgeByQuotas(request, nullptr).ok()) {
-    return CheckReply({request, apply::RequestKind::kTxn, body, who}, std::move(done));
+    return CheckReply({request, apply::RequestKind::kTxn, body, who, owner}, std::move(done));
   }
-  parts_.member->LinearizableRead([this, held = request, body = std::string(body), who,
+  parts_.member->LinearizableRead([this, held = request, body = std::string(body), who, owner,
                                    done = std::move(done)](absl::Status status) mutable {
     if (!status.ok()) return done(std::move(status), {});
     status = DenialOr(absl::OkStatus(), who, held);
     if (status.ok()) status = JudgeByQuotas(held, &who);
     if (!status.ok()) return done(std::move(status), {});
-    CheckReply({held, apply::RequestKind::kTxn, body, who}, std::move(done));
+    CheckReply({held, apply::RequestKind::kTxn, body, who, owner}, std::move(done));
   });
   return 0;
 }

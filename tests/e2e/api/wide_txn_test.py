@@ -154,6 +154,16 @@ class WideTxnTest(case.ProcessesTest):
         self.answer_twelve_within_128_mib(api.TxnRequest(
             success=[{"request_put": {"key": b"done"}}] + [gets] * 41, failure=[gets] * 42))
 
+    def test_one_that_cannot_fit_beside_the_keys_is_refused(self):
+        client = self.client(self.member(f"--memory-limit-bytes={128 << 20}").start())
+        request = txn([{"request_put": {"key": b"done"}}], [GET] * 160_000).SerializeToString()
+        client.Txn(request, timeout=120)
+        for number in range(25):
+            client.Txn(txn([{"request_put": {"key": b"%0100d" % number + key}} for key in KEYS]))
+        self.assert_code(grpc.StatusCode.RESOURCE_EXHAUSTED, "send fewer operations", client.Txn,
+                         request, timeout=120)
+        self.assertEqual(client.get(b"done").kvs[0].version, 1)
+
     def test_as_json(self):
         m = self.member().start()
         ops = [{"request_put": {"key": base64.b64encode(key).decode()}} for key in KEYS]

@@ -3,25 +3,60 @@
 The member runs in a control group where the machine allows that. Its peak is checked in any case.
 """
 
+import contextlib
 import itertools
 import random
 import re
 import socket
+import time
 import unittest
 
 import grpc
 
 import api
+import member
 import memory_group
 from case import ClusterTest
 from http2_frames import PREFACE, WIDE_CONNECTION, WIDE_SETTINGS, grpc_request
 from http_pages import fetch
 from memory_case import LEASE, TXN_KEYS, key, puts
 from process_memory import MIB, status_bytes
+from relay import Relay
 
 LIMIT = 192 * MIB
 LARGE = random.Random(1).randbytes(1_000_000)
 EXHAUSTED = grpc.StatusCode.RESOURCE_EXHAUSTED
+
+
+class SlowLink(Relay):
+    """Carries 1 MB a second until `fast_at`."""
+
+    fast_at = 0
+
+    def _copy(self, source, sink):
+        source.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                sink.sendall(data)
+                if time.monotonic() < self.fast_at:
+                    time.sleep(len(data) / 1e6)
+
+
+class SlowLinkTest(ClusterTest):
+    def test_replies_of_writes_wait_for_their_clients_link_without_a_timeout(self):
+        m = self.member(f"--memory-limit-bytes={128 * MIB}").start()
+        direct = self.client(m)
+        for prefix, number in itertools.product(b"abc", range(220)):
+            direct.put(b"%c%d" % (prefix, number), LARGE[:100_000])
+        port = member.free_port()
+        link = SlowLink(port, m.port)
+        self.addCleanup(link.close)
+        link.fast_at = time.monotonic() + 12
+        slow = self.enterContext(api.Client(f"127.0.0.1:{port}"))
+        calls = [slow.DeleteRange.future(
+            api.DeleteRangeRequest(key=bytes([prefix]), range_end=bytes([prefix + 1]),
+                                   prev_kv=True), timeout=200) for prefix in b"abc"]
+        self.assertEqual([len(call.result().prev_kvs) for call in calls], [220] * 3)
 
 
 class MemoryWritesTest(ClusterTest):

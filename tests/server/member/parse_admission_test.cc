@@ -13,6 +13,7 @@
 namespace etcdd::server {
 namespace {
 
+using Kind = ParseAdmission::Kind;
 using Stage = ParseAdmission::Stage;
 
 // Bookings share 40 MB.
@@ -29,7 +30,7 @@ class ParseAdmissionTest : public ::testing::Test {
 
   TxnPointer Ask(uint64_t bytes, bool is_wide = true, base::MemoryOwner* owner = nullptr) {
     auto txn = std::make_shared<Txn>();
-    admission_->Ask(owner, bytes, is_wide, [txn](auto booking) {
+    admission_->Ask(owner, bytes, is_wide ? Kind::kWide : Kind::kNarrow, [txn](auto booking) {
       txn->status = booking.status();
       if (booking.ok()) txn->booking = *std::move(booking);
     });

@@ -57,6 +57,7 @@ etcdd_library(
     etcdd_json
     etcdd_net
     etcdd_request_keys
+    etcdd_retry_pacer
     etcdd_rpc_methods
     etcdd_proto)
 

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/base/retry_elsewhere.h"
 #include "server/rpc/call.h"
 
 namespace etcdd::proxy {
@@ -25,6 +26,10 @@ inline Metadata MetadataOf(const rpc::CallContext& context) {
     if (value.has_value()) metadata.emplace_back(name, *value);
   }
   return metadata;
+}
+
+inline bool IsOfGoClient(const rpc::CallContext& context) {
+  return context.metadata(base::kClientVersionKey).has_value();
 }
 
 inline bool HasToken(const Metadata& metadata) {

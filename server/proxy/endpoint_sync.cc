@@ -14,10 +14,13 @@ EndpointSync::EndpointSync(Upstream* upstream, absl::Duration interval)
 }
 
 void EndpointSync::Ask() {
+  // A member without a quorum may know none of the current members.
+  etcdserverpb::MemberListRequest request;
+  request.set_linearizable(true);
   RequestStart start;
   start.method = "/etcdserverpb.Cluster/MemberList";
   start.deadline = upstream_->loop().now() + absl::Seconds(5);
-  upstream_->Ask(std::move(start), etcdserverpb::MemberListRequest().SerializeAsString(), true,
+  upstream_->Ask(std::move(start), request.SerializeAsString(), true,
                  [this](const absl::Status& status, const std::string& reply) {
                    if (status.ok()) {
                      OnMembers(reply);

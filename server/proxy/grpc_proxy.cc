@@ -75,6 +75,9 @@ class GrpcProxy::PassedStream final : private AnswerHandler,
   void Begin(Upstream* upstream) {
     RequestStart start{std::string(stream_->method()), MetadataOf(*stream_), stream_->deadline()};
     request_ = upstream->Start(std::move(start), IsRepeatable(stream_->method()), this);
+    if (IsOfGoClient(*stream_)) {
+      request_->IfWaitingAfter(kGoStreamWaitMax, [this] { OnEnd({base::RetryElsewhere()}); });
+    }
     auto self = shared_from_this();
     rpc::Stream::Events events;
     events.on_message = [self](std::string_view message) {
@@ -178,17 +181,18 @@ void GrpcProxy::Range(std::shared_ptr<rpc::Call> call, std::string body) {
     }
     cache_misses_.Add();
   }
-  const int64_t known = options_.ordered_reads ? seen_revision_ : cache_.written_revision();
-  const int64_t seen = serializable ? known : 0;
+  const int64_t seen =
+      serializable && !options_.ordered_reads ? cache_.written_revision() : seen_revision_;
   Ask(call, std::move(body), [this, call, seen](absl::Status status, std::string reply) {
     if (!status.ok()) return call->Finish(std::move(status), {});
     etcdserverpb::RangeRequest sent;
     sent.ParseFromString(SentBodyOf(*space_, *call));
     const int64_t revision = HeaderOf(reply).revision();
-    if (revision < seen) {
+    if (revision < seen && sent.serializable()) {
       sent.set_serializable(false);
       return RangeAgain(call, sent.SerializeAsString(), seen);
     }
+    if (revision < seen) ForgetLaterRevisions(revision);
     if (!options_.ordered_reads) {
       KeyRange range{sent.key(), sent.range_end()};
       cache_.Add(QuestionOf(*call, std::move(sent)), std::move(range), reply, revision,
@@ -201,12 +205,14 @@ void GrpcProxy::Range(std::shared_ptr<rpc::Call> call, std::string body) {
 void GrpcProxy::RangeAgain(const std::shared_ptr<rpc::Call>& call, std::string body, int64_t seen) {
   Ask(call, std::move(body), [this, call, seen](absl::Status status, std::string reply) {
     const int64_t revision = HeaderOf(reply).revision();
-    if (status.ok() && revision < seen) {  // the cluster was restored from a backup
-      seen_revision_ = revision;
-      cache_.Clear();
-    }
+    if (status.ok() && revision < seen) ForgetLaterRevisions(revision);
     call->Finish(std::move(status), std::move(reply));
   });
+}
+
+void GrpcProxy::ForgetLaterRevisions(int64_t revision) {
+  seen_revision_ = revision;
+  cache_.Clear();
 }
 
 void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,

@@ -48,6 +48,8 @@ class GrpcProxy final : public rpc::Dispatcher {
   // A member has answered from before revision `seen`, which a client knows. `body` is the same
   // read as a linearizable one.
   void RangeAgain(const std::shared_ptr<rpc::Call>& call, std::string body, int64_t seen);
+  // For a linearizable read below a revision that was known before it: the cluster was restored.
+  void ForgetLaterRevisions(int64_t revision);
   // `answer` gets the reply as the client knows its keys.
   void Ask(const std::shared_ptr<rpc::Call>& call, std::string body, Upstream::Answer answer);
   void NoteHeader(const etcdserverpb::ResponseHeader& header);

@@ -63,10 +63,11 @@ struct SharedWatch {
 bool Watcher::live() const { return shared_ != nullptr && shared_->live; }
 
 JoinedWatches::JoinedWatches(Upstream* upstream, const KeySpace* space,
-                             base::Counter* shared_events, RequestStart start, bool resumes,
-                             std::vector<uint64_t> silent_members)
+                             const int64_t* seen_revision, base::Counter* shared_events,
+                             RequestStart start, bool resumes, std::vector<uint64_t> silent_members)
     : upstream_(upstream),
       space_(space),
+      seen_revision_(seen_revision),
       shared_events_(shared_events),
       start_(std::move(start)),
       resumes_(resumes),
@@ -86,19 +87,24 @@ void JoinedWatches::RemoveClient(Client* client) {
 }
 
 std::optional<uint64_t> JoinedWatches::SilentMember() const {
-  if (request_ == nullptr || creating_.empty()) return std::nullopt;
-  if (upstream_->loop().now() - silent_since_ < kCreationWaitMax) return std::nullopt;
-  return request_->member();
+  if (request_ == nullptr) return std::nullopt;
+  const bool hangs =
+      !creating_.empty() && upstream_->loop().now() - silent_since_ >= kCreationWaitMax;
+  // A member that is cut off or stalled answers, but has no new events.
+  const bool lags = header_.revision() < due_revision_;
+  return hangs || lags ? request_->member() : std::nullopt;
 }
 
 void JoinedWatches::Open(std::vector<uint64_t> silent_members) {
   answered_ = false;
   creating_.clear();
   request_ = upstream_->Start(start_, /*repeatable=*/true, this, std::move(silent_members));
+  TellIfNoMember();
   // Without a watch, only a member that does not look at the watches answers this (WATCH-036).
   SendProgressRequest();
   progress_comes_early_ = false;
   progress_requests_ = progress_answers_ = 0;
+  asked_revision_ = due_revision_ = 0;
   if (resumes_) {
     refresh_timer_.Schedule(&upstream_->loop().timers(),
                             upstream_->loop().now() + kRefreshInterval);
@@ -107,6 +113,14 @@ void JoinedWatches::Open(std::vector<uint64_t> silent_members) {
   for (const auto& [id, shared] : former) {
     CreateAgain(*shared, shared->created ? shared->next_revision : shared->start_revision);
   }
+}
+
+void JoinedWatches::TellIfNoMember() {
+  request_->IfWaitingAfter(kGoStreamWaitMax, [this] {
+    TellIfNoMember();
+    const std::vector<Client*> clients = clients_;
+    for (Client* const client : clients) client->OnNoMember();
+  });
 }
 
 void JoinedWatches::Resume() {
@@ -374,7 +388,9 @@ void JoinedWatches::RequestProgress() {
 
 void JoinedWatches::Refresh() {
   if (request_ == nullptr || progress_comes_early_) return;
-  if (answered_ && !shared_.empty()) SendProgressRequest();
+  const bool asks = answered_ && !shared_.empty();
+  if (asks) SendProgressRequest();
+  due_revision_ = std::exchange(asked_revision_, asks ? *seen_revision_ : 0);
   refresh_timer_.Schedule(&upstream_->loop().timers(), upstream_->loop().now() + kRefreshInterval);
 }
 

@@ -108,18 +108,21 @@ class JoinedWatches final : private AnswerHandler {
     virtual bool OnStreamProgress(const etcdserverpb::ResponseHeader& header) = 0;
     // The stream at the member has ended in a way that concerns the clients.
     virtual void OnFailed(const absl::Status& status) = 0;
+    // No member takes the stream. Comes every kGoStreamWaitMax while that lasts.
+    virtual void OnNoMember() = 0;
 
    protected:
     ~Client() = default;
   };
 
-  // `upstream` and `space` must outlive it. `start` says who the clients are; `resumes`: whether
-  // the watches may go on elsewhere after a lost connection (a token may have run out by then: its
-  // owner must know).
+  // The pointers must outlive it. `start` says who the clients are; `resumes`: whether the watches
+  // may go on elsewhere after a lost connection (a token may have run out by then: its owner must
+  // know). `seen_revision`: the latest that any client was told.
   // `shared_events` counts events that came once for several clients.
   // The stream begins at one of `silent_members` only if no other member takes it.
-  JoinedWatches(Upstream* upstream, const KeySpace* space, base::Counter* shared_events,
-                RequestStart start, bool resumes, std::vector<uint64_t> silent_members);
+  JoinedWatches(Upstream* upstream, const KeySpace* space, const int64_t* seen_revision,
+                base::Counter* shared_events, RequestStart start, bool resumes,
+                std::vector<uint64_t> silent_members);
   ~JoinedWatches();
   JoinedWatches(const JoinedWatches&) = delete;
   JoinedWatches& operator=(const JoinedWatches&) = delete;
@@ -130,7 +133,7 @@ class JoinedWatches final : private AnswerHandler {
   bool unused() const { return clients_.empty(); }
   // Its clients were told; nothing more comes.
   bool failed() const { return failed_; }
-  // The number of its member, if that is silent.
+  // The number of its member, if that is silent, or lags by more than kRefreshInterval.
   std::optional<uint64_t> SilentMember() const;
 
   // Begins the watch, or goes on with one that was left out. Nothing is called from within Add.
@@ -156,6 +159,7 @@ class JoinedWatches final : private AnswerHandler {
 
   void Open(std::vector<uint64_t> silent_members);
   void Resume();
+  void TellIfNoMember();
   void Create(std::unique_ptr<SharedWatch> shared);
   // The same watch anew, from another revision.
   void CreateAgain(const SharedWatch& shared, int64_t start_revision);
@@ -180,6 +184,7 @@ class JoinedWatches final : private AnswerHandler {
 
   Upstream* const upstream_;
   const KeySpace* const space_;
+  const int64_t* const seen_revision_;
   base::Counter* const shared_events_;
   const RequestStart start_;
   const bool resumes_;
@@ -189,6 +194,9 @@ class JoinedWatches final : private AnswerHandler {
   bool progress_comes_early_ = false;
   uint64_t progress_requests_ = 0;
   uint64_t progress_answers_ = 0;
+  // *seen_revision_ at the latest refresh and at the one before, if they have asked this member.
+  int64_t asked_revision_ = 0;
+  int64_t due_revision_ = 0;
   bool failed_ = false;
   etcdserverpb::ResponseHeader header_;
   int64_t last_id_ = 0;

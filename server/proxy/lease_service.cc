@@ -7,6 +7,7 @@
 
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
+#include "server/base/retry_elsewhere.h"
 
 namespace etcdd::proxy {
 
@@ -46,6 +47,10 @@ class KeepAliveSession final : public std::enable_shared_from_this<KeepAliveSess
   }
 
   void OnFailed(const absl::Status& status) { stream_->Finish(status); }
+
+  void OnNoMember() {
+    if (IsOfGoClient(*stream_)) stream_->Finish(base::RetryElsewhere());
+  }
 
  private:
   void OnMessage(std::string_view message) {
@@ -99,11 +104,23 @@ void JoinedRenewals::Renew(KeepAliveSession* client, int64_t lease) {
   if (request_ == nullptr) {
     answered_ = false;
     request_ = upstream_->Start(start_, /*repeatable=*/true, this);
+    TellIfNoMember();
   }
   pending_.push_back({client, lease});
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(lease);
   request_->Send(request.SerializeAsString());
+}
+
+void JoinedRenewals::TellIfNoMember() {
+  request_->IfWaitingAfter(kGoStreamWaitMax, [this] {
+    TellIfNoMember();
+    std::set<KeepAliveSession*> clients;
+    for (const PendingRenewal& pending : pending_) {
+      if (pending.client != nullptr) clients.insert(pending.client);
+    }
+    for (KeepAliveSession* const client : clients) client->OnNoMember();
+  });
 }
 
 void JoinedRenewals::OnMessage(std::string_view message) {

@@ -39,6 +39,7 @@ class JoinedRenewals final : private AnswerHandler {
   void Forget(KeepAliveSession* client);
 
  private:
+  void TellIfNoMember();
   void OnMessage(std::string_view message) override;
   void OnEnd(RequestEnd end) override;
 

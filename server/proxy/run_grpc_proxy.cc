@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -34,6 +35,8 @@ namespace {
 
 // Running requests get so long at the end.
 constexpr absl::Duration kDrainMax = absl::Seconds(5);
+// As in gRPC for Go. A member closes a connection that pings too often.
+constexpr absl::Duration kPingAfterMin = absl::Seconds(10);
 
 absl::Status CheckCommand(const GrpcProxyCommand& command) {
   if (!command.resolver_prefix.empty() && command.resolver_seconds < 1) {
@@ -65,6 +68,12 @@ std::string HostName() {
 }
 
 // --- towards clients
+
+// Kubernetes knows this text, and then tries to store the object without its managedFields.
+absl::Status TooLargeToSend(size_t size, size_t size_max) {
+  return absl::ResourceExhaustedError(
+      absl::StrCat("trying to send message larger than max (", size, " vs. ", size_max, ")"));
+}
 
 // Null without TLS.
 absl::StatusOr<std::unique_ptr<net::TlsServerContext>> ListenerTls(base::FileSystem* files,
@@ -165,7 +174,9 @@ Upstream::Options UpstreamOptions(const GrpcProxyCommand& command,
   if (command.received_bytes_max > 0) {
     options.link.message_bytes_max = static_cast<size_t>(command.received_bytes_max);
   }
-  if (command.ping_after > absl::ZeroDuration()) options.link.ping_after = command.ping_after;
+  if (command.ping_after > absl::ZeroDuration()) {
+    options.link.ping_after = std::max(command.ping_after, kPingAfterMin);
+  }
   options.link.ping_wait_max = command.ping_wait_max;
   options.link.ping_without_requests = command.ping_without_requests;
   return options;
@@ -216,6 +227,7 @@ absl::Status RunGrpcProxy(const GrpcProxyCommand& command) {
   options.http2.dispatcher = &health;
   if (command.sent_bytes_max > 0) {
     options.http2.message_bytes_max = static_cast<size_t>(command.sent_bytes_max);
+    options.http2.too_large_error = TooLargeToSend;
   }
   options.http2.streams_max = command.streams_max;
   options.http2.ping_interval_min = command.ping_interval_min;

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/hash/hash.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"
@@ -173,6 +174,9 @@ class Upstream::Unary final : private AnswerHandler {
     request_ = upstream->Start(std::move(start), repeatable, this);
     request_->Send(std::move(message));
     request_->CloseSend();
+    if (IsOfGoClient(request_->start_)) {
+      request_->IfWaitingAfter(absl::ZeroDuration(), [this] { SendAwayInTime(); });
+    }
   }
 
   void Cancel() {
@@ -181,6 +185,15 @@ class Upstream::Unary final : private AnswerHandler {
   }
 
  private:
+  // No member has carried out a write that waits, so its client may repeat it.
+  void SendAwayInTime() {
+    const RequestStart& start = request_->start_;
+    Upstream& upstream = *request_->upstream_;
+    const size_t hash = absl::HashOf(start.method, start.metadata, request_->messages_);
+    request_->IfWaitingAfter(upstream.pacer_.WaitOf(hash, start.deadline, upstream.loop().now()),
+                             [this] { End(base::RetryElsewhere()); });
+  }
+
   void OnMessage(std::string_view message) override { reply_.emplace(message); }
 
   void OnEnd(RequestEnd end) override {
@@ -215,7 +228,8 @@ Upstream::Request::Request(Upstream* upstream, RequestStart start, bool repeatab
       start_(std::move(start)),
       repeatable_(repeatable),
       handler_(handler),
-      timer_([this] { OnTimer(); }) {
+      timer_([this] { OnTimer(); }),
+      tell_timer_([this] { OnTellTimer(); }) {
   for (const auto& [name, value] : start_.metadata) bytes_ += name.size() + value.size();
 }
 
@@ -248,6 +262,21 @@ void Upstream::Request::Hold(bool hold) {
   if (state_ == State::kSent) link_->Hold(id_, hold);
 }
 
+void Upstream::Request::IfWaitingAfter(absl::Duration delay, absl::AnyInvocable<void()> tell) {
+  tell_ = std::move(tell);
+  tell_at_ = upstream_->loop().now() + delay;
+  ScheduleTell();
+}
+
+void Upstream::Request::ScheduleTell() {
+  if (state_ != State::kWaiting || tell_ == nullptr) return;
+  tell_timer_.Schedule(&upstream_->loop().timers(), tell_at_);
+}
+
+void Upstream::Request::OnTellTimer() {
+  std::exchange(tell_, nullptr)();  // may destroy this
+}
+
 void Upstream::Request::SendOrWait() {
   const Member* member = upstream_->NextUntried(tried_);
   if (member == nullptr && !timer_.scheduled()) member = upstream_->FirstConnected(tried_);
@@ -256,6 +285,7 @@ void Upstream::Request::SendOrWait() {
   state_ = State::kWaiting;
   place_ = upstream_->waiting_.insert(upstream_->waiting_.end(), this);
   upstream_->waiting_bytes_ += bytes_;
+  ScheduleTell();
   RejectIfQueueIsFull();
 }
 
@@ -279,6 +309,7 @@ void Upstream::Request::SendTo(const Member& member) {
 void Upstream::Request::LeaveQueue() {
   if (state_ != State::kWaiting) return;
   state_ = State::kOutside;
+  tell_timer_.Cancel();
   upstream_->waiting_.erase(place_);
   upstream_->waiting_bytes_ -= bytes_;
 }

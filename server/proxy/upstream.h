@@ -12,6 +12,9 @@
 // connected members have had the request may one hold it, and answer as it would without a proxy.
 // After an error that describes one member, each other member is asked once more.
 //
+// etcd's Go client may have other proxies. So its requests do not wait for long: it is sent away as
+// by a member that cannot serve (ADR 0038), and comes back if it has no other endpoint.
+//
 // Confined to the loop.
 
 #include <cstddef>
@@ -30,6 +33,7 @@
 #include "server/net/dialer.h"
 #include "server/net/http2/grpc_link.h"
 #include "server/net/timer_queue.h"
+#include "server/rpc/retry_pacer.h"
 
 namespace etcdd::proxy {
 
@@ -45,6 +49,10 @@ inline constexpr absl::Duration kReconnectDelayMax = absl::Seconds(1);
 // Before a request goes to a member that has had it already: doubled from the first to the last.
 inline constexpr absl::Duration kResendDelayMin = absl::Milliseconds(25);
 inline constexpr absl::Duration kResendDelayMax = absl::Milliseconds(500);
+// How long one try of the Go client waits for a member. A stream has time to return to one that has
+// refused it, and then takes no connection for a second.
+inline constexpr absl::Duration kGoCallWaitMax = absl::Seconds(7);
+inline constexpr absl::Duration kGoStreamWaitMax = absl::Seconds(2);
 // Limit for all requests that wait for a member. Each counts with its metadata and messages, plus
 // kWaitingRequestBytes for the state of its call.
 inline constexpr size_t kWaitingBytesMax = 64 << 20;
@@ -81,6 +89,9 @@ class Upstream {
     void CloseSend();
     // See GrpcLink::Hold.
     void Hold(bool hold);
+    // Calls `tell` once, as soon as `delay` has passed and the request waits for a member. Replaces
+    // an earlier call. `tell` runs later, and may destroy the request.
+    void IfWaitingAfter(absl::Duration delay, absl::AnyInvocable<void()> tell);
     // Whether its member was allowed to hold it. Such a stream stays there in a later outage, too.
     bool may_be_held() const { return may_be_held_; }
     // The number of the member that has it, if one does.
@@ -108,6 +119,8 @@ class Upstream {
     bool MaySendAgain(RequestEnd* end);
     bool HasUntriedMember() const;
     void OnTimer();
+    void ScheduleTell();
+    void OnTellTimer();
     void OnMessage(std::string_view message) override;
     void OnEnd(RequestEnd end) override;
 
@@ -133,6 +146,9 @@ class Upstream {
     size_t losses_ = 0;  // members that went away while they had it
     absl::Duration resend_delay_ = kResendDelayMin;
     net::Timer timer_;  // while it runs, only a member that has not had the request gets it
+    absl::AnyInvocable<void()> tell_;  // see IfWaitingAfter
+    absl::Duration tell_at_;
+    net::Timer tell_timer_;
   };
 
   // `repeatable`: it does no harm if several members carry the request out. `handler` must live
@@ -146,7 +162,8 @@ class Upstream {
   // A unary request keeps itself alive. This tells it that nobody waits for the answer any more.
   using Cancel = absl::AnyInvocable<void()>;
   using Answer = absl::AnyInvocable<void(absl::Status status, std::string reply)>;
-  // Like Start, but it ends by itself at its deadline. `answer` is not called from within Ask.
+  // Like Start, but it ends by itself at its deadline, or by sending the Go client away. `answer`
+  // is not called from within Ask.
   Cancel Ask(RequestStart start, std::string message, bool repeatable, Answer answer);
 
   // The cluster's endpoints have changed. Requests at former ones go on to their end. Requires: not
@@ -180,6 +197,7 @@ class Upstream {
   size_t turn_ = 0;
   std::list<Request*> waiting_;
   size_t waiting_bytes_ = 0;
+  rpc::RetryPacer pacer_{kGoCallWaitMax};
   bool reported_full_ = false;  // since a connection was last made
   absl::Duration warned_of_refusals_at_ = -absl::InfiniteDuration();
   absl::Status last_error_ = absl::UnavailableError("no endpoint is connected");

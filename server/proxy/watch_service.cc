@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "proto/rpc.pb.h"
+#include "server/base/retry_elsewhere.h"
 #include "server/proxy/long_response.h"
 
 namespace etcdd::proxy {
@@ -167,6 +168,13 @@ class WatchService::Session final : public JoinedWatches::Client,
   }
 
   void OnFailed(const absl::Status& status) override { stream_->Finish(status); }
+
+  // Its client would resume a watch after the last event, which may be compacted. So watches stay,
+  // unless their client has asked to learn of an outage.
+  void OnNoMember() override {
+    const bool may_leave = watches_.empty() || stream_->metadata("hasleader") == "true";
+    if (may_leave && IsOfGoClient(*stream_)) stream_->Finish(base::RetryElsewhere());
+  }
 
  private:
   void OnMessage(std::string_view message) {
@@ -338,8 +346,9 @@ JoinedWatches* WatchService::JoinedFor(const Metadata& metadata) {
   RequestStart start;
   start.method = "/etcdserverpb.Watch/Watch";
   start.metadata = metadata;
-  auto made = std::make_unique<JoinedWatches>(upstream_, space_, &shared_events_, std::move(start),
-                                              !HasToken(metadata), std::move(silent_members));
+  auto made = std::make_unique<JoinedWatches>(upstream_, space_, seen_revision_, &shared_events_,
+                                              std::move(start), !HasToken(metadata),
+                                              std::move(silent_members));
   return joined_.emplace(metadata, std::move(made))->second.get();
 }
 

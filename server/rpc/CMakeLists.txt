@@ -16,6 +16,11 @@ etcdd_library(NAME etcdd_request_keys
   DEPENDS absl::function_ref etcdd_rpc_methods
   PRIVATE_DEPENDS etcdd_base etcdd_proto)
 
+etcdd_library(NAME etcdd_retry_pacer
+  SOURCES retry_pacer.cc
+  HEADERS retry_pacer.h
+  DEPENDS absl::time)
+
 etcdd_library(NAME etcdd_rpc
   SOURCES
     auth_service.cc
@@ -37,7 +42,6 @@ etcdd_library(NAME etcdd_rpc
     reflection_service.cc
     request.cc
     request_stats.cc
-    retry_pacer.cc
     services.cc
     snapshot_stream.cc
     txn_cost.cc
@@ -66,7 +70,6 @@ etcdd_library(NAME etcdd_rpc
     reflection_service.h
     request.h
     request_stats.h
-    retry_pacer.h
     services.h
     snapshot_stream.h
     txn_cost.h
@@ -74,5 +77,5 @@ etcdd_library(NAME etcdd_rpc
     wide_txn_queue.h
   DEPENDS
     absl::btree absl::status absl::strings etcdd_member etcdd_rpc_call etcdd_rpc_methods etcdd_watch
-    etcdd_request_keys
+    etcdd_request_keys etcdd_retry_pacer
   PRIVATE_DEPENDS etcdd_backup_stream etcdd_concurrency etcdd_proto)

@@ -52,7 +52,7 @@ void AuthorizedStream::Serve(Authorizer* authorizer, const Method* method,
   self->inner_->SetEvents(std::move(events));
   authorizer->Add(self);
   handler(self);
-  const std::optional<QuorumWait::Need> need = authorizer->quorum_wait().Lacks(*method);
+  const auto need = authorizer->quorum_wait().Lacks(*self->inner_, *method);
   if (!need.has_value()) return self->AwaitLogin();
   self->Pause();
   authorizer->quorum_wait().Await(*self->inner_, *need, [self](absl::Status status) {

@@ -156,7 +156,7 @@ void ServiceDispatcher::Dispatch(std::shared_ptr<Call> call) {
   if (entry.unary != nullptr) return entry.unary(std::move(call));
   const TracedHandler traced(call->admission().trace);
   traced.OnMessage(call->request());
-  const auto need = authorizer_.quorum_wait().Lacks(*entry.route.method);
+  const auto need = authorizer_.quorum_wait().Lacks(*call, *entry.route.method);
   if (need.has_value()) return Request(std::move(call)).RunAgainWith(*need);
   entry.route.handler(Request(std::move(call)));
 }

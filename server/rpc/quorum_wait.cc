@@ -62,7 +62,13 @@ bool QuorumWait::Has(Need need) const {
          server_->cluster().member(server_->identity().member_id) != nullptr;
 }
 
-std::optional<QuorumWait::Need> QuorumWait::Lacks(const Method& method) const {
+std::optional<QuorumWait::Need> QuorumWait::Lacks(const CallContext& call,
+                                                  const Method& method) const {
+  // The proxy may have a member with newer data. If it has none, it returns as an ordinary client.
+  if (!serving_.follows_cluster() && call.admission().route->is_stream && !IsKeepAlive(method) &&
+      IsProxy(call)) {
+    return Need::kCluster;
+  }
   switch (serving_.obstacle()) {
     case Obstacle::kStarting:
       // A survivor's data may be all that is left. Without a version, a member has no data yet, and

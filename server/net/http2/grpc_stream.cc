@@ -119,7 +119,8 @@ void GrpcStream::Open(Http2Session* session, int32_t id, std::shared_ptr<const R
   peer_ = session->peer();
   session->CountHead(static_cast<int64_t>(head_->list_bytes()));
   queue_.CountIn(&session->memory());
-  reader_.Reset(session->options().message_bytes_max, head_->encoding(), head_->encoding_name());
+  reader_.Reset(session->options().message_bytes_max, head_->encoding(), head_->encoding_name(),
+                session->options().too_large_error);
   if (head_->timeout().empty() || page_) return;
   const auto timeout = ParseGrpcTimeout(head_->timeout());
   ETCDD_CHECK(timeout.has_value());  // the session refused malformed ones

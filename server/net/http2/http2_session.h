@@ -46,6 +46,7 @@ struct Http2Options {
   rpc::Dispatcher* dispatcher = nullptr;  // null: there is no gRPC here
   // Largest request message, bytes (KV-084: max-request-bytes + 512 KiB).
   size_t message_bytes_max = 1536 * 1024 + 512 * 1024;
+  MessageReader::TooLargeError too_large_error = MessageTooLargeError;
   // SETTINGS_MAX_CONCURRENT_STREAMS, bounded by kStreamsPerConnectionMax.
   uint32_t streams_max = UINT32_MAX;
   // Shortest interval of client pings (SRV-024).

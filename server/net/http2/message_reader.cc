@@ -22,8 +22,9 @@ void FreeText(std::string* text) {
 }  // namespace
 
 void MessageReader::Reset(size_t size_max, MessageEncoding encoding,
-                          std::string_view encoding_name) {
+                          std::string_view encoding_name, TooLargeError too_large_error) {
   size_max_ = size_max;
+  too_large_error_ = too_large_error;
   encoding_ = encoding;
   encoding_name_ = encoding_name;
   prefix_have_ = 0;
@@ -48,7 +49,7 @@ MessageReader::Outcome MessageReader::Next(std::string_view* input, std::string_
     }
     prefix_ = *prefix;
     if (prefix_.size > size_max_) {
-      *error = MessageTooLargeError(prefix_.size, size_max_);
+      *error = too_large_error_(prefix_.size, size_max_);
       return Outcome::kError;
     }
   }

@@ -20,10 +20,12 @@ enum class MessageEncoding { kIdentity, kGzip, kUnknown };
 class MessageReader {
  public:
   enum class Outcome { kNeedMore, kMessage, kError };
+  using TooLargeError = absl::Status (*)(size_t size, size_t size_max);
 
   // Starts over. Messages above `size_max` bytes (before and after decompression) are refused.
   // `encoding_name` is used in an error text and must outlive the reading.
-  void Reset(size_t size_max, MessageEncoding encoding, std::string_view encoding_name);
+  void Reset(size_t size_max, MessageEncoding encoding, std::string_view encoding_name,
+             TooLargeError too_large_error = MessageTooLargeError);
 
   // Takes bytes off the front of `input` up to the end of one message. kMessage: `message` is valid
   // until the next call and no longer than `input`'s bytes. kError: `error` says why, nothing more
@@ -49,6 +51,7 @@ class MessageReader {
   Outcome Deliver(std::string_view raw, std::string_view* message, absl::Status* error);
 
   size_t size_max_ = 0;
+  TooLargeError too_large_error_ = MessageTooLargeError;
   MessageEncoding encoding_ = MessageEncoding::kIdentity;
   std::string_view encoding_name_;
   char prefix_bytes_[kMessagePrefixBytes] = {};

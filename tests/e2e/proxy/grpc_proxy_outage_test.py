@@ -4,6 +4,7 @@ they go to the next member or wait, and no write is sent twice."""
 import concurrent.futures
 import socket
 import threading
+import time
 import unittest
 
 import grpc
@@ -19,16 +20,18 @@ SENT_AWAY = UNAVAILABLE, "there is no connection available"
 LEARNER = grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: rpc not supported for learner"
 NO_LEADER = UNAVAILABLE, "etcdserver: no leader"
 REQUIRE_LEADER = (("hasleader", "true"),)
+GO_CLIENT = (("client-api-version", "3.7"),)
 TOKEN = (("token", "of a mock"),)
 WATCH = api.WatchRequest(create_request={"key": b"k"})
 SECONDS = 2 * member.PATIENCE_SECONDS
 
 
 class MockMember(grpc.GenericRpcHandler):
-    """Ends each request with `error`. Without one, it answers each message with an empty reply."""
+    """Ends each request with `error`. Without one, it answers each message with `reply`."""
 
     def __init__(self, error=None):
         self.error = error
+        self.reply = b""
         self.answers_watches = True
         self.paths = []
         self.early = []  # for each request, whether it has asked for an early refusal
@@ -46,7 +49,7 @@ class MockMember(grpc.GenericRpcHandler):
                 context.abort(*self.error)
             for request in requests:
                 if not path.endswith("/Watch"):
-                    yield b""
+                    yield self.reply
                 elif not self.answers_watches:
                     continue
                 elif (watch := api.WatchRequest.FromString(request)).HasField("create_request"):
@@ -169,6 +172,18 @@ class ProxyOutageTest(ProxyTest):
         promote = self.in_front_of(*members).MemberPromote
         self.assert_code(*NO_LEADER, promote, b"", timeout=SECONDS)
         self.assertEqual(sum(len(m.paths) for m in members), 1)
+
+    def test_a_request_above_the_send_limit_gets_the_text_that_kubernetes_knows(self):
+        self.assert_code(grpc.StatusCode.RESOURCE_EXHAUSTED,
+                         "trying to send message larger than max",
+                         self.in_front_of(self.mock()).put, b"k", bytes(1_700_000))
+
+    def test_a_short_keepalive_time_does_not_cost_the_connection(self):
+        self.front = self.proxy(self.member().start().endpoint, "grpc-proxy",
+                                "--dial-keepalive-time=10ms")
+        next(self.stream(self.enterContext(api.Client(self.front.address)).Watch, WATCH))
+        time.sleep(1)
+        self.assertEqual(self.front.log_text().count('"connected to an endpoint"'), 1)
 
     # --- a member hangs
 
@@ -298,7 +313,90 @@ class ProxyOutageTest(ProxyTest):
         for number in range(2):  # a stream of its own for each token
             next(self.stream(client.LeaseKeepAlive, b"", (("token", str(number)),)))
 
+    def test_streams_begin_at_a_member_without_a_leader_only_if_no_other_serves(self):
+        serving = self.mock()
+        _, client = self.without_quorum(serving)
+        for number in range(2):  # a stream of its own for each token
+            next(self.stream(client.Watch, WATCH, (("token", str(number)),)))
+        self.assertEqual(len(serving.paths), 2)
+        serving.error = SENT_AWAY
+        self.assertGreater(next(self.stream(client.Watch, WATCH)).header.revision, 0)
+
+    def test_new_clients_leave_out_a_member_that_lags(self):
+        m = self.member().start()
+        ahead = self.mock(SENT_AWAY)
+        client = self.in_front_of(m, ahead)
+        self.assertTrue(next(self.stream(client.Watch, WATCH)).created)
+        ahead.reply = api.serialized(api.message("PutResponse")(header={"revision": 100}))
+        ahead.error = None
+        ahead.paths.clear()
+        self.until("a later revision", lambda: client.put(b"other", b"").header.revision == 100)
+
+        def new_watch_has_left():
+            next(self.stream(client.Watch, WATCH))
+            return "/etcdserverpb.Watch/Watch" in ahead.paths
+
+        self.until("a new watch goes to the other member", new_watch_has_left)
+
+    def test_a_snapshot_comes_from_a_starting_member_only_if_no_other_serves(self):
+        alone, *others = self.started(3).members
+        self.until("a write", lambda: self.clients[alone].put(b"k", b""))
+        self.until("a version", lambda: '"etcdcluster":"3' in fetch(alone.port, "/version")[2])
+        for m in alone, *others:
+            m.terminate()
+        alone.launch()
+        serving = self.mock()
+        client = self.in_front_of(alone, serving)
+        for _ in range(2):
+            list(client.Snapshot(b"", timeout=SECONDS))
+        self.assertEqual(len(serving.paths), 2)
+        serving.error = SENT_AWAY
+        self.assertTrue(list(client.Snapshot(b"", timeout=SECONDS))[0].blob)
+
+    def test_the_proxy_takes_no_endpoints_from_a_member_without_a_leader(self):
+        alone, _ = self.without_quorum()
+        self.front = self.proxy(alone.endpoint, "grpc-proxy", "--endpoints-auto-sync-interval=10ms")
+        self.until("a warning", lambda: "Auto sync endpoints failed" in self.front.log_text())
+        self.assertNotIn("cannot reach an endpoint", self.front.log_text())
+
     # --- no member is there
+
+    def test_the_go_client_is_sent_away_while_no_member_takes_its_requests(self):
+        refusing, gone = self.mock(SENT_AWAY), self.mock()
+        clients = self.in_front_of(refusing), self.in_front_of(gone)
+        gone.server.stop(0).wait()
+        self.until("the proxy notices", lambda: "cannot reach" in self.front.log_text())
+        for client in clients:
+            self.assert_code(*SENT_AWAY, client.Put, b"", timeout=SECONDS, metadata=GO_CLIENT)
+            for stream in (self.stream(client.Watch, WATCH, GO_CLIENT),
+                           self.stream(client.LeaseKeepAlive, b"", GO_CLIENT),
+                           client.Snapshot(b"", timeout=SECONDS, metadata=GO_CLIENT)):
+                self.assert_code(*SENT_AWAY, next, stream)
+
+    def test_an_open_watch_of_the_go_client_is_sent_away_only_if_it_requires_a_leader(self):
+        m = self.member().start()
+        client = self.in_front_of(m)
+        stays = self.stream(client.Watch, WATCH, GO_CLIENT)
+        leaves = self.stream(client.Watch, WATCH, GO_CLIENT + REQUIRE_LEADER)
+        self.assertTrue(next(stays).created and next(leaves).created)
+        self.kill(m)
+        self.assert_code(*SENT_AWAY, next, leaves)
+        self.assert_code(*SENT_AWAY, next, self.stream(client.Watch, WATCH, GO_CLIENT))
+        m.start()
+        client.put(b"k", b"")
+        self.assertTrue(next(stays).events)
+
+    def test_the_tries_of_the_go_client_last_until_its_deadline(self):
+        m = self.member().start()
+        client = self.in_front_of(m)
+        self.kill(m)
+        tries, end = 0, time.monotonic() + 4
+        while (left := end - time.monotonic()) > 0.5:
+            with self.assertRaises(grpc.RpcError):
+                client.Put(b"", timeout=left, metadata=GO_CLIENT)
+            tries += 1
+            time.sleep(0.025)  # as that client does
+        self.assertLess(tries, 100)
 
     def test_each_kind_of_request_waits_for_a_restart(self):
         m = self.member().start()

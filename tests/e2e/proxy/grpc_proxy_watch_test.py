@@ -2,6 +2,7 @@
 clients, long revisions, requests that do not wait for answers."""
 
 import re
+import shutil
 import signal
 import time
 import unittest
@@ -245,6 +246,18 @@ class ProxyWatchTest(ProxyTest):
         self.running.signal(signal.SIGCONT)
         self.assertEqual(next(first).watch_id, -1)
         self.assertEqual([next(second).watch_id for _ in range(100)], [-1] * 100)
+
+    def test_progress_is_told_after_the_revision_has_gone_back(self):
+        self.begin()
+        through = self.enterContext(api.Client(self.front.address))
+        for _ in range(5):
+            through.put(b"k", b"")
+        self.running.kill()
+        shutil.rmtree(self.running.data_dir)
+        self.running.start()  # the same flags give the same cluster ID
+        stream = self.stream({"key": b"k"})
+        stream.send(api.WatchRequest(progress_request={}))
+        self.assertEqual(next(stream).header.revision, 1)
 
 
 if __name__ == "__main__":

@@ -3,9 +3,20 @@
 
 # Parsers whose libraries would bring RocksDB, gRPC and the whole member into a build for fuzzing.
 set(parsers
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/cluster/last_seen.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/cluster/probe.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/cluster/remote_shell.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/cluster/restore_record.cc
     ${PROJECT_SOURCE_DIR}/cmd/etcddutl/environment_file.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/certificates.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/directory.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/file_hashes.cc
     ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/members.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/membership_log.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/record.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/scripts.cc
     ${PROJECT_SOURCE_DIR}/cmd/etcddutl/init/settings.cc
+    ${PROJECT_SOURCE_DIR}/cmd/etcddutl/restore_warning.cc
     ${PROJECT_SOURCE_DIR}/cmd/etcddutl/terminal.cc
     ${PROJECT_SOURCE_DIR}/mvcc/backend/rocks_manifest.cc
     ${PROJECT_SOURCE_DIR}/server/backup/progress.cc
@@ -14,8 +25,12 @@ set(parsers
     ${PROJECT_SOURCE_DIR}/server/discovery/srv.cc
     ${PROJECT_SOURCE_DIR}/server/datadir/damage_note.cc
     ${PROJECT_SOURCE_DIR}/server/datadir/failover_record.cc
+    ${PROJECT_SOURCE_DIR}/server/datadir/reuse_note.cc
+    ${PROJECT_SOURCE_DIR}/server/datadir/yield_mark.cc
     ${PROJECT_SOURCE_DIR}/server/http/target.cc
-    ${PROJECT_SOURCE_DIR}/server/member/lease_exchange.cc)
+    ${PROJECT_SOURCE_DIR}/server/member/lease_exchange.cc
+    ${PROJECT_SOURCE_DIR}/server/rpc/txn_cost.cc
+    ${PROJECT_SOURCE_DIR}/server/upkeep/history_samples.cc)
 
 # It alone depends on whether libFuzzer is there.
 set_source_files_properties(driver.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -27,7 +42,7 @@ etcdd_binary(
     bolt_fuzz.cc gateway_json_fuzz.cc grpc_message_fuzz.cc http1_session_fuzz.cc
     http2_session_fuzz.cc image_fuzz.cc peer_page_fuzz.cc peer_stream_fuzz.cc
     driver.cc wal_record_fuzz.cc websocket_fuzz.cc objects_fuzz.cc tracing_fuzz.cc archive_fuzz.cc
-    init_fuzz.cc secrets_fuzz.cc start_fuzz.cc
+    init_fuzz.cc secrets_fuzz.cc start_fuzz.cc cluster_fuzz.cc
     ${parsers}
   DEPENDS
     etcdd_memory_store
@@ -35,6 +50,7 @@ etcdd_binary(
     etcdd_apply_wire etcdd_auth etcdd_bench_client etcdd_bolt_fixture etcdd_flags etcdd_json
     etcdd_membership etcdd_mvcc etcdd_proto etcdd_snap etcdd_transport etcdd_wal net_test_support
     etcdd_archive etcdd_objects etcdd_span PkgConfig::libzstd resolv)
+target_include_directories(fuzzer PRIVATE ${PROJECT_BINARY_DIR}/cmd/etcddutl/embedded)
 target_sources(fuzzer PRIVATE audit_fuzz.cc)
 target_link_libraries(fuzzer PRIVATE etcdd_audit_file etcdd_request_keys etcdd_top)
 

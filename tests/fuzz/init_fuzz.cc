@@ -68,6 +68,19 @@ bool FuzzInitSettings(std::string_view input) {
   return true;
 }
 
+// The file of --env-file.
+bool FuzzClientFile(std::string_view input) {
+  const auto strict = ParseEnvironmentFile(input);
+  const Variables installed = InstalledVariables(input);
+  ETCDD_CHECK(!strict.ok() || !HasOnlyComments(input) || installed.empty());
+  IsShellScript(input);
+  const auto client = ParseClientFile(input, "/folder");
+  if (!client.ok()) return false;
+  for (const auto& [name, value] : *client) ETCDD_CHECK(name.starts_with("ETCDCTL_"));
+  return !client->empty();
+}
+
+const testing::Target kClientFileTarget("client_file", FuzzClientFile);
 const testing::Target kInitArgumentsTarget("init_arguments", FuzzInitArguments);
 const testing::Target kInitSettingsTarget("init_settings", FuzzInitSettings);
 

@@ -1,16 +1,21 @@
 // What a member reads before it serves: the state of its peers, the record of a failover, the names
-// of received databases, and its memory limit.
+// of received databases, its memory limit, and the notes of an earlier process.
 
 #include <cstdint>
 #include <string>
 #include <string_view>
 
 #include "server/base/check.h"
+#include "server/base/disk/files.h"
 #include "server/config/backend_dir.h"
+#include "server/config/file_names.h"
 #include "server/datadir/failover_record.h"
+#include "server/datadir/reuse_note.h"
+#include "server/datadir/yield_mark.h"
 #include "server/membership/legacy_answers.h"
 #include "server/membership/peer_identity.h"
 #include "server/os/memory/memory_limit.h"
+#include "server/upkeep/history_samples.h"
 #include "tests/fuzz/driver.h"
 #include "tests/support/fault_file_system.h"
 
@@ -59,6 +64,39 @@ bool FuzzMemorySize(std::string_view input) {
   return bytes != 0;
 }
 
+// The text of either note, with a valid checksum.
+bool FuzzStartNotes(std::string_view input) {
+  const DataDir dir("/data");
+  testing::FaultFileSystem fs;
+  ETCDD_CHECK(fs.CreateDirs(dir.SnapDir()).ok());
+  for (const char* name : {kYieldMarkName, kReuseNoteName}) {
+    const std::string text = base::WithChecksum(std::string(input));
+    ETCDD_CHECK(base::WriteDurably(fs, base::JoinPath(dir.SnapDir(), name), text).ok());
+  }
+  const auto mark = ReadYieldMark(fs, dir);
+  ETCDD_CHECK(mark.has_value() && WriteYieldMark(fs, dir, *mark).ok());
+  const auto again = ReadYieldMark(fs, dir);
+  ETCDD_CHECK(again.has_value() && again->listed_id == mark->listed_id);
+  ETCDD_CHECK(again->has_writes == mark->has_writes && again->evidence == mark->evidence);
+  return ReadReuseNote(fs, dir).TextAt(absl::FromUnixSeconds(1000)).has_value();
+}
+
+// Whatever the file says, early compaction gets only revisions that the store has.
+bool FuzzHistorySamples(std::string_view input) {
+  const HistoryUsage usage{.revision = 1000, .compact_revision = 10, .history = {5000, 500}};
+  HistorySamples samples(absl::Minutes(5));
+  const bool is_restored = samples.Restore(input, absl::Hours(1), usage.revision);
+  samples.Add(absl::Hours(1), usage);
+  for (const HistorySamples::Sample& sample : samples.old()) {
+    ETCDD_CHECK(sample.revision > usage.compact_revision && sample.revision <= usage.revision);
+    ETCDD_CHECK(samples.FreedAt(sample).bytes <= usage.history.bytes);
+  }
+  samples.Encode();
+  return is_restored;
+}
+
+const testing::Target kStartNotesTarget("start_notes", FuzzStartNotes);
+const testing::Target kHistorySamplesTarget("history_samples", FuzzHistorySamples);
 const testing::Target kPeerIdentityTarget("peer_identity", FuzzPeerIdentity);
 const testing::Target kLegacyAnswerTarget("legacy_answer", FuzzLegacyAnswer);
 const testing::Target kFailoverRecordTarget("failover_record", FuzzFailoverRecord);

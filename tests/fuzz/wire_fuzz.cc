@@ -5,16 +5,19 @@
 
 #include <google/protobuf/stubs/logging.h>
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 
 #include "mvcc/record.h"
 #include "proto/parse.h"
+#include "proto/parse_request.h"
 #include "proto/raft.pb.h"
 #include "proto/rpc.pb.h"
 #include "raft/codec.h"
 #include "raft/conf_change.h"
 #include "server/base/check.h"
+#include "server/rpc/txn_cost.h"
 #include "tests/fuzz/driver.h"
 
 namespace etcdd::apply {
@@ -117,6 +120,32 @@ bool FuzzRequests(std::string_view input) {
   return CheckTxn(input);
 }
 
+bool HasWrite(const etcdserverpb::TxnRequest& txn) {
+  const auto writes = [](const etcdserverpb::RequestOp& op) {
+    return op.has_request_put() || op.has_request_delete_range() || op.has_request_txn();
+  };
+  return std::ranges::any_of(txn.success(), writes) || std::ranges::any_of(txn.failure(), writes);
+}
+
+// A long request takes another path than a short one, so a long unknown field goes first.
+bool FuzzLongTxn(std::string_view input) {
+  const google::protobuf::LogSilencer silence;
+  static_assert(proto::kShortRequestBytesMax == 0x10000);
+  const std::string bytes =
+      "\x7a\x80\x80\x04" + std::string(proto::kShortRequestBytesMax, 'x') + std::string(input);
+  const rpc::TxnCost cost = rpc::CostOfTxn(bytes);
+  etcdserverpb::TxnRequest ours;
+  etcdserverpb::TxnRequest theirs;
+  const bool is_parsed = proto::ParseRequest(bytes, &ours);
+  ETCDD_CHECK(is_parsed == proto::Parse(bytes, &theirs));
+  if (!is_parsed) return false;
+  theirs.DiscardUnknownFields();
+  ETCDD_CHECK(ours.SerializeAsString() == theirs.SerializeAsString());
+  ETCDD_CHECK(cost.peak_bytes >= cost.parsed_bytes);
+  if (IsPlain<etcdserverpb::TxnRequest>(input)) ETCDD_CHECK(cost.writes == HasWrite(theirs));
+  return true;
+}
+
 // What we write of a message is, to the library, what we read; and it reads the same again.
 bool FuzzRaftMessage(std::string_view input) {
   const google::protobuf::LogSilencer silence;
@@ -153,6 +182,7 @@ bool FuzzRaftMessage(std::string_view input) {
 }
 
 const testing::Target kRequestsTarget("requests", FuzzRequests);
+const testing::Target kLongTxnTarget("long_txn", FuzzLongTxn);
 const testing::Target kRaftMessageTarget("raft_message", FuzzRaftMessage);
 
 }  // namespace

@@ -301,7 +301,14 @@ absl::Status FreeDiskSpace(base::FileSystem& fs, Options options, const std::str
   options.background = nullptr;
   options.disk_free_bytes = [] { return uint64_t{0}; };
   ETCDD_ASSIGN_OR_RETURN(const SnapshotRecord start, NewestSnapshotRecord(fs, dir));
-  // This checks the log, locks the segments that a start needs, and empties 0.tmp.
+  // These come first, because opening writes the tail again, which takes space if a copy shares
+  // its blocks. A process that uses one has locked it.
+  for (const char* name : {"0.tmp", "1.tmp"}) {
+    const auto file = fs.Open(base::JoinPath(dir, name), base::OpenMode::kReadWrite);
+    if (!file.ok() || !(*file)->TryLock().value_or(false)) continue;
+    ETCDD_RETURN_IF_ERROR((*file)->Truncate(0));
+  }
+  // This checks the log, and locks the segments that a start needs.
   ETCDD_ASSIGN_OR_RETURN(const Wal::Opened opened,
                          Wal::Open(fs, std::move(options), dir, start, IgnoreEntries));
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs.List(dir));

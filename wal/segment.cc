@@ -89,7 +89,7 @@ uint64_t PreallocatedEnd(uint64_t end, uint64_t bytes, uint64_t free_bytes) {
 
 absl::Status ReserveSegment(base::File& file, uint64_t end, uint64_t bytes, uint64_t free_bytes) {
   const uint64_t reserved = PreallocatedEnd(end, bytes, free_bytes);
-  ETCDD_RETURN_IF_ERROR(file.Preallocate(reserved));
+  if (reserved > end) ETCDD_RETURN_IF_ERROR(file.Preallocate(reserved));
   return reserved < bytes ? file.Truncate(bytes) : absl::OkStatus();
 }
 

@@ -39,7 +39,9 @@ std::optional<EarlyCompaction> DecideForLimit(const HistorySamples& samples,
 
   const auto freed_at = [&](const Sample& each) { return FreedBytes(limit.kind, samples, each); };
   const double wanted = std::min(used - kCompactsTo * capacity, freed_at(old.back()));
-  if (wanted <= 0 || wanted < std::min(kFreedMin * capacity, capacity - used)) return std::nullopt;
+  // The history may compress less than the live data, so the least gain assumes no compression.
+  const double worthwhile = std::min(kFreedMin * Real(limit.limit_bytes), capacity - used);
+  if (wanted <= 0 || wanted < worthwhile) return std::nullopt;
 
   const auto after = std::ranges::lower_bound(old, wanted, {}, freed_at);
   ETCDD_CHECK(after != old.end());

@@ -144,6 +144,12 @@ class PosixFile final : public File, public SystemFile {
       if (fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)) == 0) return absl::OkStatus();
       error = errno;
     }
+    if (error == ENOSPC) {
+      // XFS wants free space for the whole range, also for the part that has its blocks.
+      const off_t hole = lseek(fd_.get(), 0, SEEK_HOLE);
+      const off_t rest = static_cast<off_t>(size) - hole;
+      if (hole > 0 && rest > 0 && fallocate(fd_.get(), 0, hole, rest) == 0) return absl::OkStatus();
+    }
     // Some file systems cannot reserve, and a reservation that is always interrupted would never
     // end: then at least the size is right.
     if (error != ENOTSUP && error != ENOSYS && error != EINTR && error != EINVAL &&

@@ -127,6 +127,7 @@ class AllowanceTest(DoctorCase):
     def test_a_start_on_a_full_xfs(self):
         m, disk = self.member_on("xfs")
         client = self.client(m.start())
+        self.put_bytes(client, 50 << 20)  # more than the rest of the WAL file can free
         for number, stop in enumerate([m.kill, m.terminate]):
             client.put(b"k", b"%d" % number)
             stop()
@@ -176,9 +177,8 @@ class AllowanceTest(DoctorCase):
         m = self.member(f"--memory-limit-bytes={MEMORY_LIMIT}")
         self.mount(m.data_dir)
         client = self.client(m.start())
-        disk = os.statvfs(m.data_dir)
-        subprocess.run(["mount", "-o", f"remount,nr_inodes={disk.f_files - disk.f_ffree}",
-                        m.data_dir], check=True)
+        subprocess.run(["mount", "-o", "remount,nr_inodes=200", m.data_dir], check=True)
+        small_disk.use_up_inodes(m.data_dir)
         self.put_until_refused(client)
         self.report_where(lambda report: "`df -i`" in str(report), m)
 

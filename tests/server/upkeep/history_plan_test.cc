@@ -78,6 +78,12 @@ TEST_F(HistoryPlanTest, ItLeavesLittleHistoryBesideMuchLiveData) {
   EXPECT_EQ(Decide(), 2700);
 }
 
+TEST_F(HistoryPlanTest, HistoryGoesBesideLiveDataThatCompressesWell) {
+  usage_.all_bytes = 20 * 650'000;
+  Rewrite(400, 400);
+  EXPECT_GT(Decide({{1, 650'000 + usage_.history.bytes, kQuota}}), 0);
+}
+
 TEST_F(HistoryPlanTest, TheFullestMemberDecides) {
   Rewrite(1500, 1000);
   const MemberSize compresses{1, 500'000, kQuota};

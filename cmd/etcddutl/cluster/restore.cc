@@ -31,6 +31,7 @@
 #include "server/base/clock.h"
 #include "server/base/json.h"
 #include "server/base/status_macros.h"
+#include "server/health/advice.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -447,6 +448,13 @@ class Restorer {
   void PassOn(const RestoreWarnings& warnings) const {
     for (const RestoreWarning& warning : warnings) {
       if (ConcernsUser(warning, KnowsRevision())) Say("Warning: " + ForTerminal(warning.text));
+    }
+    // The build of 1.4.0 does not say so.
+    if (run_.revision_flag == "--keep-revision" &&
+        std::ranges::count(warnings, RestoreWarning::Kind::kRevisionMayRepeat,
+                           &RestoreWarning::kind) == 0) {
+      Say(absl::StrCat("Warning: the revision is kept. Once the cluster serves, ",
+                       server::kRestartClients));
     }
   }
 

@@ -50,9 +50,9 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"other_cluster", kCritical,
        "A member that this one expects in its cluster runs in another, so clients may see "
        "different data.",
-       "Correct --initial-cluster if it is wrong. Otherwise choose a side by the detail: a restore "
-       "or a failover was somebody's decision, and a cluster that was created empty may lack your "
-       "data. Stop the members of the other side, keep their data, replace them, and restart their "
+       "Correct --initial-cluster if it is wrong. Otherwise compare the keys of both sides, and "
+       "choose one. The detail says how each began, but the later one may lack your data too. "
+       "Stop the members of the other side, keep their data, replace them, and restart their "
        "clients (docs/troubleshooting.md, \"Two clusters run\")."},
       {"members_diverged", kCritical,
        "Members have committed different writes, so they hold different data. Disks may have been "

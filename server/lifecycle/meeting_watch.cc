@@ -123,11 +123,27 @@ void MeetingWatch::OnConnection(const PeerIdentity& own, const PeerIdentity& oth
   }
 }
 
+void MeetingWatch::OnUnlistedSender(uint64_t sender, bool is_leader) {
+  // Until the WAL is applied, the member list may lack the sender.
+  if (!server_->ready()) {
+    early_senders_[sender] |= is_leader;
+    return;
+  }
+  parts_.server.strand->Post(lifetime_.Guard([this, sender, is_leader] {
+    if (server_->stopped()) return;
+    if (const std::optional<YieldMark> mark = MeetUnlistedSender(sender, is_leader)) Yield(*mark);
+  }));
+}
+
 bool MeetingWatch::MayServe() {
-  if (!early_peer_.has_value()) return true;
-  const PeerIdentity own = parts_.host->peer_client()->IdentityFor(early_peer_->member_id);
-  if (!IsOfOtherHistory(own, *early_peer_)) return true;
-  const std::optional<YieldMark> mark = Meet(own, *early_peer_);
+  std::optional<YieldMark> mark;
+  if (early_peer_.has_value()) {
+    const PeerIdentity own = parts_.host->peer_client()->IdentityFor(early_peer_->member_id);
+    if (IsOfOtherHistory(own, *early_peer_)) mark = Meet(own, *early_peer_);
+  }
+  for (const auto& [sender, is_leader] : early_senders_) {
+    if (!mark.has_value()) mark = MeetUnlistedSender(sender, is_leader);
+  }
   if (!mark.has_value()) return true;
   parts_.server.strand->Post(lifetime_.Guard([this, mark] { Yield(*mark); }));
   return false;
@@ -148,14 +164,37 @@ std::optional<YieldMark> MeetingWatch::Meet(const PeerIdentity& own, const PeerI
   const bool is_unknown_restore =
       OriginOf(other.bootstrap) == membership::Origin::kRestored && !meeting.own.knows_other;
   if (!meeting.other.has_served && !is_unknown_restore) return std::nullopt;
-  apart_ = absl::StrCat(peer, " is of cluster ", base::LogId(other.cluster_id),
-                        " with other data: ", DescribeSides(meeting));
+  GoOnApart(absl::StrCat(peer, " is of cluster ", base::LogId(other.cluster_id),
+                         " with other data: ", DescribeSides(meeting)));
+  return std::nullopt;
+}
+
+std::optional<YieldMark> MeetingWatch::MeetUnlistedSender(uint64_t sender, bool is_leader) {
+  const membership::Cluster& cluster = server_->cluster();
+  if (!IsOnlyVoter(cluster) || cluster.member(sender) != nullptr || cluster.IsRemoved(sender)) {
+    return std::nullopt;
+  }
+  const PeerIdentity own = parts_.host->peer_client()->IdentityFor(sender);
+  const std::string peer = "member " + base::LogId(sender);
+  if (DecideOnUnlistedSender(own.bootstrap, cluster.removed_ids().empty(), is_leader) ==
+      membership::Verdict::kServe) {
+    GoOnApart(absl::StrCat(peer, " is of cluster ", base::LogId(own.cluster_id),
+                           " with other data: it lists this member, which has never had it"));
+    return std::nullopt;
+  }
+  return YieldMark{own.member_id, membership::SideOf(own).has_writes,
+                   absl::StrCat("a cluster of one with revision ", own.revision, ", but ", peer,
+                                " knows this member from another cluster, or from a later time "
+                                "than this disk has")};
+}
+
+void MeetingWatch::GoOnApart(std::string detail) {
+  apart_ = std::move(detail);
   apart_at_ = parts_.host->clock().Monotonic();
   if (log_limiter_.IsDue()) {
     ETCDD_LOG(kWarn, "two clusters run, and this member goes on with its own data",
               {{"detail", apart_}, {"see", kPageOnTwoClusters}});
   }
-  return std::nullopt;
 }
 
 // The mark is written on the loop, which has nothing more to serve. So no client sees the member

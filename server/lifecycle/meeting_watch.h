@@ -5,6 +5,8 @@
 //
 // Confined to the loop.
 
+#include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -33,6 +35,8 @@ class MeetingWatch {
   // Also asks the peers of --initial-cluster, whenever this member is the only voter.
   // Requires: the server is ready.
   void WatchListedPeers();
+  // See EtcdServerParts::on_unlisted_sender.
+  void OnUnlistedSender(uint64_t sender, bool is_leader);
   void Report(base::Conditions* out) const;
 
  private:
@@ -40,6 +44,8 @@ class MeetingWatch {
   // Reports the meeting if both sides go on. Otherwise returns why this member yields.
   std::optional<YieldMark> Meet(const membership::PeerIdentity& own,
                                 const membership::PeerIdentity& other);
+  std::optional<YieldMark> MeetUnlistedSender(uint64_t sender, bool is_leader);
+  void GoOnApart(std::string detail);
   void OnSurvey(Survey peers);
   void Yield(const YieldMark& mark);
 
@@ -50,7 +56,8 @@ class MeetingWatch {
   std::string apart_;
   absl::Duration apart_at_ = -absl::InfiniteDuration();
   std::optional<membership::PeerIdentity> early_peer_;
-  Survey listed_peers_;  // empty unless this member is the only voter
+  std::map<uint64_t, bool> early_senders_;  // whether each has led
+  Survey listed_peers_;                     // empty unless this member is the only voter
   joining::LogRateLimiter log_limiter_{parts_.host->clock()};
   base::Lifetime lifetime_;
 };

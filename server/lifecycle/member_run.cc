@@ -58,6 +58,9 @@ absl::Status MemberRun::MakeServer(OpenedMember member) {
     }
     parts_.server.on_removed();
   };
+  parts.on_unlisted_sender = [this](uint64_t sender, bool is_leader) {
+    if (meetings_.has_value()) meetings_->OnUnlistedSender(sender, is_leader);
+  };
   parts.on_fatal = [this](const absl::Status& status) {
     parts_.server.on_fatal(NoteDamage(status));
   };

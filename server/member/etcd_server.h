@@ -94,6 +94,7 @@ class EtcdServer final : public LocalMember,
   void EndService(const absl::Status& status);
   SnapshotPoint PresentState() const;
   void WithholdOldLog();
+  void Step(raft::Message message);
   void StepSnapshot(raft::Message message);
 
   // consensus::TransportEvents

@@ -140,6 +140,10 @@ struct EtcdServerParts {
   std::function<void(const absl::Status&)> on_fatal;
   // This member was removed from its cluster and has stopped (CLUS-030). As on_fatal.
   std::function<void()> on_removed;
+  // This member is the only voter, and has dropped a raft message of a sender that it does not
+  // list. `is_leader`: only a leader sends such a message. Called inside the transport; may be
+  // null.
+  std::function<void(uint64_t sender, bool is_leader)> on_unlisted_sender = nullptr;
 };
 
 }  // namespace etcdd::server

@@ -279,7 +279,19 @@ void EtcdServer::OnMessage(raft::Message message) {
   if (message.type == raft::MessageType::kSnap && message.snapshot != nullptr) {
     return StepSnapshot(std::move(message));
   }
-  own_.raft->Step(std::move(message));
+  Step(std::move(message));
+}
+
+// Other members may lag behind the addition of their leader, but nobody is added without the only
+// voter. So the sender's log is not this member's, and raft must not merge the two.
+void EtcdServer::Step(raft::Message message) {
+  if (cluster().member(message.from) != nullptr ||
+      cluster().Voters() != std::vector<uint64_t>{own_.identity.member_id}) {
+    return own_.raft->Step(std::move(message));
+  }
+  using enum raft::MessageType;
+  const bool is_leader = message.type == kHeartbeat || message.type == kApp;
+  if (parts_.on_unlisted_sender) parts_.on_unlisted_sender(message.from, is_leader);
 }
 
 // The snapshot's database is on disk already. Raft ignores a snapshot from a former leader, and one
@@ -290,7 +302,7 @@ void EtcdServer::StepSnapshot(raft::Message message) {
     return index <= node.committed() || node.EntryTerm(index).value_or(0) == term;
   };
   const bool was_in_log = is_in_log();
-  own_.raft->Step(std::move(message));
+  Step(std::move(message));
   const bool is_accepted = !was_in_log && is_in_log();
   if (is_accepted || parts_.discard_image == nullptr) return;
   parts_.background->Post([discard = parts_.discard_image, index] { discard(index); });

@@ -112,6 +112,14 @@ Verdict DecideMeeting(const Meeting& meeting) {
   return expects_other && !has_only_writes ? Verdict::kWait : Verdict::kServe;
 }
 
+Verdict DecideOnUnlistedSender(const BootstrapId& own, bool is_alone, bool sender_leads) {
+  if (IsChosen({.history = own})) return Verdict::kServe;
+  // Without a recorded origin, a removal may be from --force-new-cluster. Beside a leader with a
+  // longer log, etcd does not serve either.
+  const bool has_lost_its_past = own.origin == Origin::kCreatedEmpty || (is_alone && sender_leads);
+  return has_lost_its_past ? Verdict::kYield : Verdict::kServe;
+}
+
 MeetingSide SideOf(const PeerIdentity& identity) {
   return {.history = identity.bootstrap,
           .revision = identity.revision,

@@ -52,6 +52,11 @@ enum class Verdict : uint8_t {
 
 Verdict DecideMeeting(const Meeting& meeting);
 
+// For the only voter of a cluster that gets raft messages from a member that it has never had. The
+// sender is etcd, or has this very history, so it tells nothing but that it lists this member.
+// `is_alone` is as in LocalFacts.
+Verdict DecideOnUnlistedSender(const BootstrapId& own, bool is_alone, bool sender_leads);
+
 // What a running member knows about itself and about the sender of an identity.
 struct LocalFacts {
   bool is_alone = false;     // it is the only voter, and no member was ever removed

@@ -27,6 +27,13 @@ Kind KindOf(const membership::PeerIdentity& own, const SurveyedPeer& peer) {
 
 }  // namespace
 
+uint64_t SurveyedPeer::MemberId() const {
+  if (identity.member_id != 0) return identity.member_id;
+  const auto found =
+      std::ranges::find_if(members, [this](const Member& one) { return one.HasAnyOf(urls); });
+  return found == members.end() ? 0 : found->id;
+}
+
 const Member* SurveyedPeer::FindMember(uint64_t id) const {
   const auto found = std::ranges::find(members, id, &Member::id);
   return found == members.end() ? nullptr : &*found;

@@ -44,6 +44,8 @@ struct SurveyedPeer {
 
   // For people: its name, or else a URL.
   const std::string& Label() const { return name.empty() ? urls.front() : name; }
+  // etcd does not name itself, so its member list tells. 0: not known.
+  uint64_t MemberId() const;
   const membership::Member* FindMember(uint64_t id) const;  // null: it does not list `id`
 };
 using Survey = std::vector<SurveyedPeer>;

@@ -85,6 +85,11 @@ TEST_F(MigrationPlanTest, AMemberThatMissedTheTakeOverOfItsClusterIsNext) {
   Expect(false, "Stop m3, and start etcdd with its flags and --take-over-etcd-data");
 }
 
+TEST_F(MigrationPlanTest, AMemberThatHasBegunAnewBesideEtcdIsReplaced) {
+  Run(0, "3.7.1", true);
+  Expect(false, "Remove m1 and add it anew as etcd 3.6.17");
+}
+
 TEST_F(MigrationPlanTest, TheWayBack) {
   const auto says = [this](const char* text) {
     return absl::StrContains(PlanStepBack(facts_).text, text);

@@ -106,6 +106,27 @@ TEST_F(IdentityScenario, EmptyClusterThatHasYieldedWaitsAfterAPowerCutWithoutIts
 }
 
 // A peer that has seen the founder publish answers a request that still says "founding".
+TEST_F(IdentityScenario, FirstMemberYieldsIfItsDiskIsFromBeforeTheOthersJoined) {
+  Start(1);
+  Put(&member(0), "k", "alone");
+  const SimDisk::Files alone = member(0).disk().CopyFiles(kDataDir);
+  SimMember* const second = Grow();
+  RunFor(absl::Seconds(6));
+  Grow();
+  ASSERT_TRUE(MoveLeader(&member(0), IdOf(second)).ok());
+  Put(second, "k", "grown");
+  Crash(&member(0));
+  sim_->cluster().ForgetLeaders();
+  member(0).disk().PutFiles(alone);
+  for (int start = 0; start < 3; ++start) {
+    Restart(&member(0));
+    RunFor(absl::Seconds(5));
+    ExpectWaits(&member(0));
+    Crash(&member(0));
+  }
+  Put(second, "k", "later");
+}
+
 TEST_F(IdentityScenario, LateAnswerOfItsOwnClusterStopsNoFounder) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     SCOPED_TRACE(seed);

@@ -28,7 +28,7 @@ std::string Describe(const MemberFacts& one) {
 }
 
 // A member of etcdd keeps the rules that it began with, so it cannot be brought to another release.
-NextStep StopAtOtherRules(const MemberFacts& a, const MemberFacts& b) {
+NextStep StopAtOtherRules(const ClusterFacts& cluster, const MemberFacts& a, const MemberFacts& b) {
   const std::string facts = absl::StrCat(Describe(a), ", and ", Describe(b), ". ");
   if (a.version->is_etcdd && b.version->is_etcdd) {
     return Stop(absl::StrCat(facts,
@@ -40,7 +40,12 @@ NextStep StopAtOtherRules(const MemberFacts& a, const MemberFacts& b) {
   }
   const MemberFacts& ours = a.version->is_etcdd ? a : b;
   const MemberFacts& theirs = a.version->is_etcdd ? b : a;
-  if (membership::ParseVersion(ours.version->release) == membership::kOwnLevel) {
+  // Where most members run etcd, it is `ours` that has begun anew, as on an empty disk.
+  const auto runs_etcd = [](const MemberFacts& one) {
+    return one.version.has_value() && !one.version->is_etcdd;
+  };
+  if (membership::ParseVersion(ours.version->release) == membership::kOwnLevel &&
+      2 * std::ranges::count_if(cluster.members, runs_etcd) <= std::ssize(cluster.members)) {
     return Stop(absl::StrCat(facts, "Stop ", NameOf(theirs.member),
                              ", and start etcdd with its flags and --take-over-etcd-data"));
   }
@@ -68,7 +73,7 @@ std::optional<NextStep> FindDoubtOfReleases(const ClusterFacts& cluster) {
                                "to etcd 3.5 first, or stop all members and take over their data"));
     }
     if (common.has_value() && *common != *release) {
-      return StopAtOtherRules(one, cluster.members.front());
+      return StopAtOtherRules(cluster, one, cluster.members.front());
     }
     common = *release;
   }
@@ -246,9 +251,10 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
     const bool has_room = next.is_learner || CountVoters(cluster) == std::ssize(cluster.members);
     absl::StrAppend(&text, "replace ", NameOf(next), stop, ":\n  etcdctl member remove ",
                     base::LogId(next.id), "\n  etcdctl member add ", next.name,
-                    has_room ? " --learner" : "", " --peer-urls=", absl::StrJoin(next.peer_urls, ","), "\nThen start ",
-                    etcd, ", with an empty data directory and the settings that `member add` ",
-                    "prints", next.is_learner || !has_room ? "" : ". Then ask again, to promote it");
+                    has_room ? " --learner" : "",
+                    " --peer-urls=", absl::StrJoin(next.peer_urls, ","), "\nThen start ", etcd,
+                    ", with an empty data directory and the settings that `member add` ", "prints",
+                    next.is_learner || !has_room ? "" : ". Then ask again, to promote it");
   }
   return {.may_go_on = true, .text = std::move(text)};
 }

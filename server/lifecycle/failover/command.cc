@@ -124,6 +124,13 @@ class FailoverCommand {
     if (state.layout == State::Layout::kVersionLost) {
       return absl::DataLossError(dir_.VersionFile() + " is missing or corrupt");
     }
+    if (state.layout == State::Layout::kEtcd) {
+      return absl::FailedPreconditionError(
+          absl::StrCat(dir_.root(),
+                       " belongs to etcd. To make that member the only voter, start etcd once with "
+                       "--force-new-cluster. Nothing was changed. See ",
+                       kPageOnQuorumLoss));
+    }
     ETCDD_RETURN_IF_ERROR(state.problem);
     if (state.layout != State::Layout::kOurs) return no_data;
     ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
@@ -159,15 +166,17 @@ class FailoverCommand {
          {.term = record.log_term, .index = record.log_index, .commit_index = plan.commit_index}}};
     Say(absl::StrCat(config_.name, " (this member): raft index ", record.log_index,
                      TermText(record.log_term)));
+    std::string untold;
     for (const SurveyedPeer& peer : plan.peers) {
       if (peer.kind == SurveyedPeer::Kind::kSilent) {
         Say(absl::StrCat(peer.Label(), ": no answer, so it may still run",
                          peer.error.empty() ? "" : ": ", peer.error));
       } else if (!HasSameHistory(FormerData(record), peer) || HasBegunAnew(record, peer) ||
-                 record.removed_ids.contains(peer.identity.member_id)) {
+                 record.removed_ids.contains(peer.MemberId())) {
         Say(peer.Label() + ": has no data of this cluster");
       } else if (const uint64_t index = LastIndexOf(peer); index == 0) {
         Say(peer.Label() + ": runs, and does not tell its raft index");
+        untold = peer.Label();
       } else {
         Say(absl::StrCat(peer.Label(), ": raft index ", index, TermText(peer.identity.log_term)));
         sources.push_back({peer.Label(),
@@ -191,7 +200,11 @@ class FailoverCommand {
                        other.is_abandoned ? ", which ended while this cluster went on" : "",
                        ". This failover does not keep its writes"));
     }
-    Say("most writes: " + BestSourceText(sources));
+    if (untold.empty()) return Say("most writes: " + BestSourceText(sources));
+    Say(absl::StrCat(
+        "most writes: not known, because ", untold,
+        " does not tell its raft index. `etcdctl endpoint status` shows it: the member "
+        "with the highest index has the most writes"));
   }
 
   absl::Status Write(FailoverRecord* record) {

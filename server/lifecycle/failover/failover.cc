@@ -195,6 +195,13 @@ absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
     plan.refusal = absl::FailedPreconditionError("this standby has never caught up");
     return plan;
   }
+  // The first entries of a cluster have term 1, and a leader's have a higher one.
+  if (request.asks_peers && !log.has_writes && log.last_term <= 1 && !log.others.empty()) {
+    plan.refusal = absl::FailedPreconditionError(
+        "it is empty, and has never had a leader. Check that its disk is mounted, choose a member "
+        "that has data, or restore the backup");
+    return plan;
+  }
   if (state.yielded.has_value()) {
     plan.refusal = absl::FailedPreconditionError(
         absl::StrCat("it has yielded to another cluster, so choose a member of that one. It holds ",

@@ -57,7 +57,7 @@ absl::Status CheckMayFailOver(const FailoverRecord& own, const std::set<uint64_t
     const bool has_same_log = HasSameHistory(FormerData(own), peer) && !HasBegunAnew(own, peer);
     if (has_same_log && peer.identity.activity != Activity::kWaitsWithData &&
         peer.identity.activity != Activity::kSeeksCluster) {
-      running.insert(peer.identity.member_id);
+      running.insert(peer.MemberId());
     }
   }
   std::erase_if(running, [&voters](uint64_t id) { return !voters.contains(id); });

@@ -102,7 +102,9 @@ void BootstrapAgreement::OnAnswer(uint64_t from, const absl::StatusOr<PeerReply>
   const bool answered = reply.ok() && reply->status == 200;
   const auto theirs = answered ? reply->sender.bootstrap : membership::BootstrapId();
   met_older_peer_ |= answered && theirs.state == State::kUntold;
-  if (theirs.known()) return Save(theirs);
+  // A peer that does not list this member may have begun anew on an empty disk.
+  const bool lists_this = answered && reply->sender.to_published != membership::Published::kUnknown;
+  if (theirs.known() && (lists_this || stored_.state == State::kFounding)) return Save(theirs);
   // A leader that runs etcd or an older etcdd writes no id into the log.
   if (answered && stored_.state == State::kFounding && theirs.state != State::kFounding &&
       from == parts_.leader()) {

@@ -6,6 +6,7 @@ import unittest
 
 import api
 import etcdctl
+import mixed_case
 import released
 from auto_case import AutoCase, kill, launch, side_by_side, wipe
 from doctor_case import names, utl
@@ -63,6 +64,40 @@ class EmptiedFirstMemberTest(AutoCase):
         wipe(first)
         self.assert_waits(first.launch(), YIELDS)
 
+    def test_peers_that_run_etcd_stop_it_too(self):
+        first, *others = self.grown(mixed_case.program("3.7.4"))
+        kill(*others)
+        wipe(first)
+        self.ask(first.launch(), lambda client: client.put(b"meanwhile", b"v"))
+        launch(*others)
+        self.assert_waits(first, YIELDS)
+        self.assert_waits(first, "its files keep the writes")
+        self.assertNotIn("salvage", first.log_text())
+
+    def test_a_member_that_has_joined_beside_etcd_does_not_take_its_id(self):
+        first = self.planned(1, state="new")[0]
+        ours, first.program = first.program, mixed_case.program("3.7.4")
+        self.await_ready(first.launch())
+        first.args += ["--initial-cluster", self.shop.initial_cluster()]
+        joined = self.add_voter(first)
+        kill(joined)
+        wipe(first)
+        first.program = ours
+        self.await_ready(first.launch())
+        joined.launch()
+        self.assert_waits(first, YIELDS)
+        self.assertNotIn("saved the bootstrap ID", joined.log_text())
+
+    def test_a_failover_counts_a_survivor_that_runs_etcd(self):
+        first, _, lost = self.grown(mixed_case.program("3.7.4"))
+        kill(first, lost)
+        dry_run = "failover", "--dry-run", "--", *first.command()[1:]
+        self.assertIn("a quorum of its cluster runs", utl(*dry_run).stderr)
+        launch(first, lost)
+        fourth = self.add_voter(first)
+        kill(first, lost, fourth)
+        self.assertRegex(utl(*dry_run).stdout, "most writes: not known.*endpoint status")
+
     def test_a_survivor_that_has_removed_it_stops_it_too(self):
         first, survivor, last = self.grown()
         kill(survivor, last)
@@ -110,6 +145,16 @@ class EmptiedFirstMemberTest(AutoCase):
         first.kill()
         first.launch().wait_for_log(APART)
         self.ask(first, lambda client: client.put(b"own", b"v"))
+
+
+class EmptiedListedMemberTest(AutoCase):
+    def test_it_does_not_fail_over(self):
+        first, *_ = members = self.found(self.planned(3, state="new"))
+        kill(*members)
+        wipe(first)
+        first.launch().wait_for_log("starting etcd server")
+        first.kill()
+        self.assertIn("it is empty", utl("failover", "--", *first.command()[1:]).stderr)
 
 
 class SwappedAddressesTest(AutoCase):
@@ -162,7 +207,8 @@ class RestoredAloneTest(AutoCase):
 
 
 def load_tests(loader, *_):
-    return side_by_side(loader, EmptiedFirstMemberTest, SwappedAddressesTest, RestoredAloneTest)
+    return side_by_side(loader, EmptiedFirstMemberTest, EmptiedListedMemberTest,
+                        SwappedAddressesTest, RestoredAloneTest)
 
 
 if __name__ == "__main__":

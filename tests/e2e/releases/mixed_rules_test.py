@@ -7,6 +7,7 @@ Exit code 77: etcd cannot be built here (build_etcd.sh).
 
 import json
 import os
+import pathlib
 import shutil
 import signal
 import unittest
@@ -20,6 +21,7 @@ import logins
 import member
 import mixed_case
 from chaos_case import STEADY_TICKS
+from doctor_case import utl
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
 
 _WAITING = "waiting for another member to say which release it runs; start the others"
@@ -86,6 +88,22 @@ class MixedRulesTest(MixedCase):
         self.assertEqual(refused.run_to_end(), 1)
         self.assertIn("the cluster is being downgraded", refused.log_text())
         self.assert_not_converted(second)
+
+    def test_the_advice_where_only_etcd_has_the_data(self):
+        first, second, third = self.etcd("3.7.4")
+        ours, = self.serving([self.stopped_for_etcdd(third).launch()])
+        self.truncate_log(ours)  # otherwise its own WAL repairs it
+        self.assertEqual(ours.terminate(), 0)
+        for table in pathlib.Path(ours.data_dir).glob("member/snap/*/*.sst"):
+            table.write_bytes(b"x" * table.stat().st_size)
+        ours.launch().wait_for_log("no other member can send its state now; trying again")
+        self.assertRegex(ours.log_text(), "runs etcd.*replace this member")
+
+        self.assertEqual(second.terminate(), 0)
+        self.assertIn("--force-new-cluster",
+                      utl("failover", "--", "--data-dir", second.data_dir).stderr)
+        self.assertIn("etcddutl import", utl("backup", "lost-writes", "--endpoints", first.endpoint,
+                                             "--old-data-dir", second.data_dir).stderr)
 
     def test_a_take_over_waits_for_silent_members(self):
         *silent, third = self.etcd("3.5.36")

@@ -51,6 +51,19 @@ const char* Broken(const MeetingSide& own, const MeetingSide& other, bool expect
   return "";
 }
 
+TEST(MeetingTest, AnUnlistedSenderStopsNoMemberThatAPersonMayHaveChosen) {
+  const auto decide = [](Origin origin, bool is_alone, bool sender_leads) {
+    return DecideOnUnlistedSender({.origin = origin}, is_alone, sender_leads);
+  };
+  for (const Origin origin : {kRestored, kFailedOver, kForced}) {
+    EXPECT_EQ(decide(origin, true, true), kServe);
+  }
+  EXPECT_EQ(decide(kCreatedEmpty, false, false), kYield);
+  EXPECT_EQ(decide(kUnknown, true, true), kYield);
+  EXPECT_EQ(decide(kUnknown, true, false), kServe);
+  EXPECT_EQ(decide(kUnknown, false, true), kServe);
+}
+
 TEST(MeetingTest, AllPairsKeepThePromises) {
   const std::vector<MeetingSide> sides = AllSides();
   for (size_t own = 0; own < sides.size(); ++own) {

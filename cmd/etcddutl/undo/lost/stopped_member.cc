@@ -71,6 +71,11 @@ absl::StatusOr<StoppedMember> ReadStoppedMember(const std::string& path, const s
                                                 const replay::ReplayOptions& place) {
   const DataDir dir = server::FindDataDir(*place.fs, path, wal_dir);
   if (!place.fs->Exists(dir.VersionFile())) {
+    if (place.fs->Exists(dir.EtcdDbFile()) && !place.fs->List(dir.EtcdDbFile()).ok()) {
+      return absl::FailedPreconditionError(
+          absl::StrCat(path, " belongs to etcd. Convert it with `etcddutl import --data-dir ", path,
+                       " --to NEW`, and give NEW as --old-data-dir"));
+    }
     return absl::NotFoundError(absl::StrCat("cannot read the data of an etcdd member in ", path,
                                             ". Check --old-data-dir and its permissions"));
   }

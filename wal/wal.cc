@@ -69,12 +69,15 @@ absl::Status Wal::PreallocateRest() {
   const uint64_t bytes = options_.segment_bytes;
   if (options_.disk_free_bytes == nullptr) return absl::OkStatus();
   if (pipeline_ != nullptr) pipeline_->PreallocateRest();
-  if (preallocated_end_ >= bytes || PreallocatedEnd(0, bytes, options_.disk_free_bytes()) < bytes) {
+  if (preallocated_end_ >= bytes) return absl::OkStatus();
+  // A smaller grant moves along with the appends, in steps of a quarter.
+  const uint64_t end = PreallocatedEnd(position_, bytes, options_.disk_free_bytes());
+  if (end < bytes && std::max(preallocated_end_, position_) + (end - position_) / 4 >= end) {
     return absl::OkStatus();
   }
-  const absl::Status status = segments_.back().file->Preallocate(bytes);
+  const absl::Status status = segments_.back().file->Preallocate(end);
   // A limit that the free space does not show, such as a quota, must not cost a call each Save.
-  NotePreallocated(bytes);
+  NotePreallocated(status.ok() ? end : bytes);
   keeps_preallocation_ &= status.ok();
   return absl::IsResourceExhausted(status) ? absl::OkStatus() : status;
 }

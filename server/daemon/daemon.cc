@@ -25,6 +25,7 @@
 #include "server/base/recent_clock.h"
 #include "server/base/status_macros.h"
 #include "server/base/strand.h"
+#include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/archive_start.h"
 #include "server/daemon/audit_log.h"
@@ -485,7 +486,7 @@ class Daemon {
   RecentEvents events_{&counts_.wal_sync_seconds, clock_.Monotonic()};
   SettingsWatch settings_watch_{&config_, &clock_, &loop_};
   DiskSpace wal_space_{&loop_, dir_.WalDir()};
-  DiskSpace data_space_{&loop_, dir_.SnapDir()};
+  DiskSpace data_space_{&loop_, BackendHome(*fs_, dir_.SnapDir())};
   SharedBlocks shared_blocks_{&loop_, dir_};
   DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};
   size_t connections_max_ = 0;

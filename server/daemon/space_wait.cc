@@ -5,7 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/disk/volume.h"
+#include "server/base/file_system.h"
 #include "server/base/log.h"
+#include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/probe_server.h"
 #include "server/membership/legacy_answers.h"
@@ -24,8 +26,8 @@ constexpr uint64_t kFreedBytesMin = 4 << 20;
 
 int SpaceWait::Wait(const absl::Status& failure) {
   const DataDir dir(config_.data_dir, config_.wal_dir);
-  const auto free_bytes = [&dir] {
-    return std::min(base::VolumeFreeBytes(dir.WalDir()), base::VolumeFreeBytes(dir.SnapDir()));
+  const auto free_bytes = [&dir, home = BackendHome(*base::NewPosixFileSystem(), dir.SnapDir())] {
+    return std::min(base::VolumeFreeBytes(dir.WalDir()), base::VolumeFreeBytes(home));
   };
   const uint64_t before = free_bytes();
   const absl::Duration began = clock_.Monotonic();

@@ -1,11 +1,10 @@
 #include "server/lifecycle/storage.h"
-#include "mvcc/store/record_facts.h"
-#include "server/start/bootstrap.h"
 
 #include <algorithm>
 #include <functional>
 #include <utility>
 
+#include "mvcc/store/record_facts.h"
 #include "raft/codec.h"
 #include "server/base/disk/disk_budget.h"
 #include "server/base/failpoint.h"
@@ -79,13 +78,15 @@ void MemberStorage::FreeSpaceToWrite() const {
   FreeStartSpace();
 }
 
+// Not in a volume at etcdd.db: with any file in it, every release takes that for a database.
+std::string MemberStorage::StartSpacePath() const {
+  return base::JoinPath(dir_.SnapDir(), kStartSpaceName);
+}
+
 void MemberStorage::KeepStartSpace() const {
   const auto& free_bytes = parts_.server->database_free_bytes;
-  if (config_.wal_dir.empty() || !free_bytes || !base::DivideDisk(free_bytes()).keeps_old_wal) {
-    return;
-  }
-  const auto file =
-      fs_.Open(base::JoinPath(dir_.SnapDir(), kStartSpaceName), base::OpenMode::kCreate);
+  if (!free_bytes || !base::DivideDisk(free_bytes()).keeps_old_wal) return;
+  const auto file = fs_.Open(StartSpacePath(), base::OpenMode::kCreate);
   const absl::Status kept = file.ok() ? (*file)->Preallocate(kStartSpaceBytes) : file.status();
   if (!kept.ok()) ETCDD_LOG(kWarn, "failed to reserve space for a start", {base::LogField(kept)});
 }
@@ -95,8 +96,7 @@ void MemberStorage::FreeStartSpace() const {
   if (!free_bytes || free_bytes() >= kStartSpaceBytes) return;
   // Without the file, the database says that it lacks space. XFS frees the blocks of a deleted file
   // in the background, but those of a truncated one at once.
-  const auto file =
-      fs_.Open(base::JoinPath(dir_.SnapDir(), kStartSpaceName), base::OpenMode::kReadWrite);
+  const auto file = fs_.Open(StartSpacePath(), base::OpenMode::kReadWrite);
   if (file.ok() && (*file)->Truncate(0).ok()) (*file)->Sync().IgnoreError();
   MeasureDisks();
 }
@@ -174,6 +174,7 @@ void MemberStorage::AddTo(EtcdServerParts* parts) {
   };
   parts->purge_files = [this](uint64_t kept_seq) {
     PurgeFiles(MeasureDisks(), kept_seq);
+    KeepStartSpace();
     MeasureDisks();
   };
 }

@@ -81,8 +81,9 @@ class MemberStorage {
   absl::Status SaveSnapshot(const SnapshotPoint& point) const;
   // Deletes the WAL segments and .snap files beyond those to be kept. Failures are logged.
   void PurgeFiles(uint64_t disk_free_bytes, uint64_t kept_seq);
-  // A start on a full disk needs space that it can free. With --wal-dir, the WAL's may be on
-  // another disk, so a file beside the database holds some.
+  // A start on a full disk needs space that it can free. The WAL's may be on another disk, so a
+  // file beside the database holds some.
+  std::string StartSpacePath() const;
   void KeepStartSpace() const;
   void FreeStartSpace() const;
   // Measures both disks, and returns the free bytes of the one with the WAL.

@@ -534,6 +534,15 @@ TEST_F(ShortDiskTest, OnlyThePreallocatedPartCountsUntilSpaceReturns) {
   EXPECT_EQ(PreallocatedEndOfLog(), 2 * segment_bytes_ - 4096) << "as on a disk that was not full";
 }
 
+TEST_F(ShortDiskTest, AShortPreallocationMovesAlongWithTheAppends) {
+  free_bytes_ = 8 * 4096;
+  Create();
+  for (uint64_t index = 1; index <= 6; ++index) {
+    ASSERT_NO_FATAL_FAILURE(SaveAndSync({1, 7, 0}, MakeEntries(index, index, 1, 900)));
+    EXPECT_GE(wal_->preallocation().left_bytes, 2048u);
+  }
+}
+
 TEST(SegmentName, SelectsTheLastThatReachesBackEnough) {
   const std::vector<SegmentName> all = {{3, 20}, {4, 35}, {5, 30}, {6, 50}};
   EXPECT_EQ(SelectSegments("/wal", all, 20)->front().seq, 3u);

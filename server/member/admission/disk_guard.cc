@@ -194,6 +194,7 @@ void DiskGuard::MoveTo(const DiskStatus& next) {
   tried_term_ = 0;
   switch (next.state) {
     case DiskState::kHasSpace:
+      parts_.purge_files();  // also reserves the space for a start again
       if (!std::exchange(has_warned_, false)) break;
       ETCDD_LOG(kInfo, "the disk has free space again",
                 {{"free-bytes", std::min(space_.wal_free_bytes, space_.database_free_bytes)}});

@@ -196,11 +196,9 @@ uint64_t AllowedPutBytes(const DiskStatus& status, const DiskFacts& facts) {
                              : log.applied_index < log.committed_index;
   // A leader waits until its log is committed. A follower's entries may need the next one for that.
   const bool awaits_commit = facts.is_leader && log.applied_index < log.last_index;
-  const uint64_t granted =
-      will_grow || awaits_commit ? allowed : std::max(allowed, log.next_put_bytes);
-  // Only a full member gets more than its space can take.
-  ETCDD_CHECK(granted <= std::max(of_free, allowance));
-  return granted;
+  // The status may be that of an earlier, shorter put, which has been refused since.
+  const bool fits = log.next_put_bytes <= std::max(of_free, allowance);
+  return will_grow || awaits_commit || !fits ? allowed : std::max(allowed, log.next_put_bytes);
 }
 
 uint64_t InFlightBytesMax(DiskState state, const VoterFacts& voters) {

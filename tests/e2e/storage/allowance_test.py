@@ -173,6 +173,28 @@ class AllowanceTest(DoctorCase):
             m.kill()
             self.assertEqual(self.client(m.start()).value(b"k"), b"v")
 
+    def member_with_volume(self, place):
+        m = self.member(f"--memory-limit-bytes={MEMORY_LIMIT}")
+        disk = os.path.join(m.data_dir, place)
+        os.makedirs(disk)
+        self.mount(disk)
+        self.client(m.start()).put(b"k", b"v")
+        return m, disk
+
+    def test_each_full_disk_of_the_database_allows_a_restart(self):
+        m, disk = self.member_with_volume("member/snap")
+        for _ in range(2):
+            ballast = self.fill(m, disk)
+            m.kill()
+            self.assertEqual(self.client(m.start()).value(b"k"), b"v")
+            os.remove(ballast)
+            self.until("the reserve", Path(disk, "etcdd.start-space").read_bytes)
+
+    def test_a_volume_of_the_database_is_measured_and_gets_no_other_file(self):
+        m, disk = self.member_with_volume("member/snap/etcdd.db")
+        self.assertEqual(os.listdir(disk), ["etcdd.db"])
+        self.fill(m, disk)
+
     def test_doctor_invents_no_free_space_without_inodes(self):
         m = self.member(f"--memory-limit-bytes={MEMORY_LIMIT}")
         self.mount(m.data_dir)

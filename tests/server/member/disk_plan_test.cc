@@ -154,6 +154,7 @@ TEST(DiskPlanTest, AllowedPuts) {
       AllowedPutBytes,
       {{"a quarter beyond the reserve", kHasSpace, {Free(48 * kMiB)}, 7 * kMiB},
        {"a snapshot comes first", kHasSpace, {little, NextPut(9), WalLeft(0)}, 0},
+       {"the next put has changed", kShort, {Free(0), WalLeft(0), NextPut(kMiB)}, 0},
        {"the allowance is more", kHasSpace, {little, NextPut(9)}, 6 * kMiB},
        {"no snapshot can help", kHasSpace, {little, NextPut(9), AllInSnapshot, WalLeft(0)}, 9},
        {"a leader commits first",

@@ -63,9 +63,9 @@ void Put(RequestTo<KvParts> request) {
   const KvParts* const parts = request.Admit(Effect::kWrite);
   if (parts == nullptr) return;
   const auth::AuthInfo& who = request.who();
-  base::MemoryOwner* const owner = request.memory_owner();
+  const server::WriteCall call{request.memory_owner(), request.CancelTest()};
   std::move(request).AnswerWrite([&](server::Done done) {
-    return parts->writes->Put(*put, body, std::move(done), who, owner);
+    return parts->writes->Put(*put, body, std::move(done), who, call);
   });
 }
 
@@ -78,9 +78,9 @@ void DeleteRange(RequestTo<KvParts> request) {
   const KvParts* const parts = request.Admit(Effect::kWrite);
   if (parts == nullptr) return;
   const auth::AuthInfo& who = request.who();
-  base::MemoryOwner* const owner = request.memory_owner();
+  const server::WriteCall call{request.memory_owner(), request.CancelTest()};
   std::move(request).AnswerWrite([&](server::Done done) {
-    return parts->writes->DeleteRange(body, std::move(done), who, owner);
+    return parts->writes->DeleteRange(body, std::move(done), who, call);
   });
 }
 
@@ -92,7 +92,7 @@ void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::Tx
     if (parts == nullptr) return;
     const std::string_view body = request.body();
     const auth::AuthInfo& who = request.who();
-    base::MemoryOwner* const owner = request.memory_owner();
+    const server::WriteCall call{request.memory_owner(), request.CancelTest()};
     return std::move(request).AnswerWrite(
         [&](server::Done done) {
           if (turn.booking != nullptr) {
@@ -101,8 +101,9 @@ void ServeTxn(RequestTo<KvParts> request, std::shared_ptr<const etcdserverpb::Tx
               then(std::move(status), std::move(reply));
             };
           }
-          if (turn.body.empty()) return parts->writes->Txn(*txn, body, std::move(done), who, owner);
-          return parts->writes->WideTxn(txn, turn.body, std::move(done), who, owner);
+          if (turn.body.empty()) return parts->writes->Txn(*txn, body, std::move(done), who, call);
+          return parts->writes->WideTxn(txn, turn.body, turn.reply_bytes_max, std::move(done), who,
+                                        call);
         },
         /*long_answer=*/true);
   }

@@ -107,6 +107,10 @@ class Request {
   void ChargeKeysOf(int64_t lease) const;
 
   bool cancelled() const { return call_->cancelled(); }
+  // The same as a function, which is valid until the request is answered.
+  auto CancelTest() const {
+    return [call = call_.get()] { return call->cancelled(); };
+  }
   void OnCancel(absl::AnyInvocable<void()> callback) const { call_->OnCancel(std::move(callback)); }
   // The answer comes when other clients do something, so the caller is judged after each change of
   // users or roles. `stop` runs if the client goes away or is refused; the work must not answer

@@ -28,13 +28,26 @@ constexpr uint64_t kLateReadBytes = sizeof(apply::LatePairs) + 2 * sizeof(base::
 template <typename Message>
 constexpr uint64_t kObjectBytes = sizeof(Message) + kOverheadBytes;
 
+// What operations take beside the parsed request.
+struct Work {
+  uint64_t bytes = 0;
+  uint64_t response_bytes = 0;  // twice what is usually resident
+
+  Work& operator+=(const Work& more) {
+    bytes += more.bytes;
+    response_bytes += more.response_bytes;
+    return *this;
+  }
+  uint64_t peak() const { return bytes + response_bytes; }
+};
+
 class Walk {
  public:
-  // Returns what the operations of the costliest path take beside the parsed request.
-  uint64_t Txn(std::string_view txn, int depth) {
+  // Returns the work of the costliest path.
+  Work Txn(std::string_view txn, int depth) {
     cost.parsed_bytes += kObjectBytes<TxnRequest>;
-    uint64_t success = 0;
-    uint64_t failure = 0;
+    Work success;
+    Work failure;
     for (WireField field; depth <= proto::kDepthMax / 2 && TakeField(&txn, &field);) {
       if (!field.has_bytes) continue;
       if (field.number == TxnRequest::kCompareFieldNumber) {
@@ -45,38 +58,39 @@ class Walk {
         failure += Op(field.bytes, depth);
       }
     }
-    return std::max(success, failure);
+    return success.peak() < failure.peak() ? failure : success;
   }
 
   TxnCost cost;
 
  private:
-  uint64_t Op(std::string_view op, int depth) {
+  Work Op(std::string_view op, int depth) {
     cost.parsed_bytes += kObjectBytes<RequestOp>;
-    uint64_t bytes = 0;
+    Work work;
     for (WireField field; TakeField(&op, &field);) {
       if (!field.has_bytes) continue;
       if (field.number == RequestOp::kRequestRangeFieldNumber) {
         cost.linearizable |= !Leaf(kObjectBytes<etcdserverpb::RangeRequest>, field.bytes,
                                    etcdserverpb::RangeRequest::kSerializableFieldNumber);
-        bytes += kResponseBytes + Read();
+        work.response_bytes += kResponseBytes + Read();
       } else if (field.number == RequestOp::kRequestPutFieldNumber) {
-        bytes += Change<etcdserverpb::PutRequest>(field.bytes);
+        work += Change<etcdserverpb::PutRequest>(field.bytes);
       } else if (field.number == RequestOp::kRequestDeleteRangeFieldNumber) {
-        bytes += Change<etcdserverpb::DeleteRangeRequest>(field.bytes);
+        work += Change<etcdserverpb::DeleteRangeRequest>(field.bytes);
       } else if (field.number == RequestOp::kRequestTxnFieldNumber) {
         cost.writes = true;  // KV-054
-        bytes += kDecisionBytes + Txn(field.bytes, depth + 1);
+        work += Txn(field.bytes, depth + 1);
+        work.bytes += kDecisionBytes;
       }
     }
-    return bytes;
+    return work;
   }
 
   template <typename Message>
-  uint64_t Change(std::string_view message) {
+  Work Change(std::string_view message) {
     cost.writes = true;
     const bool reads = Leaf(kObjectBytes<Message>, message, Message::kPrevKvFieldNumber);
-    return kResponseBytes + kChangeBytes + (reads ? Read() : 0);
+    return {kChangeBytes, kResponseBytes + (reads ? Read() : 0)};
   }
 
   uint64_t Read() {
@@ -100,11 +114,13 @@ class Walk {
 
 TxnCost CostOfTxn(std::string_view body) {
   Walk walk;
-  const uint64_t work_bytes = walk.Txn(body, 0);
+  const Work work = walk.Txn(body, 0);
   TxnCost cost = walk.cost;
   // A write's reads are copied for a trial (member/requests/writes.h).
   const uint64_t copies = cost.writes && cost.reads ? 2 : 1;
-  cost.peak_bytes = copies * cost.parsed_bytes + work_bytes;
+  cost.peak_bytes = copies * cost.parsed_bytes + work.peak();
+  cost.likely_bytes = std::max(copies * cost.parsed_bytes,
+                               cost.parsed_bytes + work.bytes + work.response_bytes / 2);
   return cost;
 }
 

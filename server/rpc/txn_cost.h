@@ -5,7 +5,6 @@
 //
 // Thread-safe.
 
-#include <algorithm>
 #include <cstdint>
 #include <string_view>
 
@@ -14,6 +13,8 @@ namespace etcdd::rpc {
 struct TxnCost {
   uint64_t parsed_bytes = 0;  // of one parsed copy
   uint64_t peak_bytes = 0;    // with what it takes to check it and to carry it out
+  // For a refusal. peak_bytes adds up steps that do not overlap, and lists that may double.
+  uint64_t likely_bytes = 0;
   bool writes = false;        // as !IsReadOnlyTxn
   bool reads = false;         // its answer may have pairs
   bool linearizable = false;  // one of its ranges is
@@ -22,8 +23,6 @@ struct TxnCost {
   bool stays_parsed() const { return reads || !writes; }
   // Whether the member can answer it without the others.
   bool is_local() const { return !writes && !linearizable; }
-  // For a refusal. peak_bytes adds up steps that do not overlap, and lists that may double.
-  uint64_t likely_bytes() const { return std::max(parsed_bytes, peak_bytes / 2); }
 };
 
 // Allocates nothing. It ignores the bytes from a malformed field on, as no parser gets further.

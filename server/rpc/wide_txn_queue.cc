@@ -36,6 +36,13 @@ absl::Status CheckFits(uint64_t bytes, const server::MemoryAccounting& memory) {
       " beside its keys; send fewer operations at a time, or raise this member's memory limit"));
 }
 
+// The reply of a write is built twice: on trial, and after apply.
+uint64_t ReplyBytesBeside(uint64_t bytes, const server::MemoryAccounting& memory) {
+  if (bytes <= memory.budget().transient_bytes_min) return UINT64_MAX;
+  return std::max(server::Less(memory.SpareBytes(), bytes) / 2,
+                  memory.budget().transient_bytes_min);
+}
+
 }  // namespace
 
 class WideTxnQueue::Parsed {
@@ -47,7 +54,7 @@ class WideTxnQueue::Parsed {
   bool writes() const { return cost_.writes; }
   bool has_trial() const { return cost_.writes && cost_.reads; }
   bool needs_freed_memory() const { return cost_.peak_bytes > apply::kFreshMemoryTxnBytes; }
-  uint64_t likely_bytes() const { return cost_.likely_bytes(); }
+  uint64_t likely_bytes() const { return cost_.likely_bytes; }
   // On the worker. `fits` is returned if it is an error.
   absl::Status Read(std::string_view body, int ops_max, uint64_t bytes_max,
                     const absl::Status& fits) {
@@ -108,7 +115,8 @@ void WideTxnQueue::Parse(Request request, std::shared_ptr<Parsed> parsed, Serve 
   auto then = [this, request = std::move(request), parsed = std::move(parsed),
                serve = std::move(serve)](absl::Status status) mutable {
     if (!status.ok()) return request.Finish(std::move(status));
-    const Turn turn = parsed->TakeTurn(request.body());
+    Turn turn = parsed->TakeTurn(request.body());
+    turn.reply_bytes_max = ReplyBytesBeside(parsed->likely_bytes(), member_->memory());
     const TxnRequest* const txn = parsed->txn();
     auto release = [this, alive = lifetime_.token(), parsed](const TxnRequest* /*txn*/) mutable {
       // Its trial has left garbage, and apply comes next on that thread.

@@ -22,8 +22,9 @@ namespace etcdd::rpc {
 class WideTxnQueue {
  public:
   struct Turn {
-    std::string_view body;          // what is to be proposed; valid during Serve
-    std::shared_ptr<void> booking;  // to be kept until the request is answered
+    std::string_view body;                  // what is to be proposed; valid during Serve
+    std::shared_ptr<void> booking;          // to be kept until the request is answered
+    uint64_t reply_bytes_max = UINT64_MAX;  // that fit beside the parsed Txn
   };
   // The last copy of `txn` must be destroyed on the loop; that of a write as soon as it is
   // proposed.

@@ -24,7 +24,7 @@ void AdmissionQueue::Add(base::MemoryOwner* owner, uint64_t bytes,
   arrival->place = queue_.Add({bytes, std::move(leave), base::MemoryOwner::Share(owner)});
 }
 
-bool AdmissionQueue::LetIn(absl::FunctionRef<Decision(base::MemoryQueue::Waiter&)> decide) {
+void AdmissionQueue::LetIn(absl::FunctionRef<Decision(base::MemoryQueue::Waiter&)> decide) {
   bool has_moved = false;
   bool lacks_memory = false;
   queue_.LetIn([&](base::MemoryQueue::Waiter& next) {
@@ -33,16 +33,16 @@ bool AdmissionQueue::LetIn(absl::FunctionRef<Decision(base::MemoryQueue::Waiter&
     lacks_memory |= decision.lacks_memory;
     return decision.turn;
   });
-  if (has_moved || !lacks_memory) stalled_since_ = absl::InfiniteDuration();
-  if (!lacks_memory) return false;
+  if (has_moved || !lacks_memory) least_unread_ = INT64_MAX;
+  if (!lacks_memory) return;
   const absl::Duration now = clock_->Monotonic();
-  stalled_since_ = std::min(stalled_since_, now);
-  bool has_refused = false;
+  if (clients_->unread() < least_unread_) {
+    least_unread_ = clients_->unread();
+    stalled_since_ = now;
+  }
   while (!arrivals_.empty() && now - std::max(stalled_since_, arrivals_.front().at) >= timeout_) {
     queue_.Remove(arrivals_.front().place).on_permit(MemoryTimeoutError());
-    has_refused = true;
   }
-  return has_refused;
 }
 
 }  // namespace etcdd::server

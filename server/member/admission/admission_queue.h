@@ -2,7 +2,8 @@
 
 // A base::MemoryQueue whose waiters do not wait for memory that does not come. When the queue has
 // stood still for the request timeout because memory is short, it refuses those who have waited
-// that long. A queue that moves refuses nobody: a burst of requests only takes longer.
+// that long. Nobody is refused while the queue moves, or while slow clients take their replies: a
+// burst of requests only takes longer.
 //
 // Confined to the loop.
 
@@ -13,6 +14,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "server/base/client_memory.h"
 #include "server/base/clock.h"
 #include "server/base/memory_account.h"
 
@@ -32,12 +34,13 @@ class AdmissionQueue {
   };
 
   // The pointers outlive this object. The permits count in `parent`, which may be null.
-  AdmissionQueue(base::MemoryAccount* parent, const base::Clock* clock, absl::Duration timeout)
-      : queue_(parent), clock_(clock), timeout_(timeout) {}
+  AdmissionQueue(base::MemoryAccount* parent, const base::ClientMemory* clients,
+                 const base::Clock* clock, absl::Duration timeout)
+      : queue_(parent), clients_(clients), clock_(clock), timeout_(timeout) {}
 
   void Add(base::MemoryOwner* owner, uint64_t bytes, base::MemoryQueue::OnPermit on_permit);
-  // As MemoryQueue::LetIn. Returns whether it has refused a waiter.
-  bool LetIn(absl::FunctionRef<Decision(base::MemoryQueue::Waiter& next)> decide);
+  // As MemoryQueue::LetIn.
+  void LetIn(absl::FunctionRef<Decision(base::MemoryQueue::Waiter& next)> decide);
   void RefuseAll(const absl::Status& status) { queue_.RefuseAll(status); }
 
   // The bytes that all permits hold.
@@ -51,10 +54,12 @@ class AdmissionQueue {
   };
 
   base::MemoryQueue queue_;
+  const base::ClientMemory* const clients_;
   const base::Clock* const clock_;
   const absl::Duration timeout_;
-  std::list<Arrival> arrivals_;                              // of the waiters, oldest first
-  absl::Duration stalled_since_ = absl::InfiniteDuration();  // infinite: it is not stalled
+  std::list<Arrival> arrivals_;  // of the waiters, oldest first
+  absl::Duration stalled_since_;
+  int64_t least_unread_ = INT64_MAX;  // since the last grant; it only falls, so each wait ends
 };
 
 }  // namespace etcdd::server

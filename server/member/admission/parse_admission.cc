@@ -61,10 +61,10 @@ ParseAdmission::ParseAdmission(base::Strand* strand, const base::Clock* clock,
       clock_(clock),
       clients_(clients),
       is_applying_(std::move(is_applying)),
-      local_(clock, timeout),
-      narrow_(clock, timeout),
-      wide_(clock, timeout),
-      large_(clock, timeout) {}
+      local_(clients, clock, timeout),
+      narrow_(clients, clock, timeout),
+      wide_(clients, clock, timeout),
+      large_(clients, clock, timeout) {}
 
 uint64_t ParseAdmission::BookedBytes() const {
   return local_.bytes + narrow_.bytes + wide_.bytes + large_.bytes +

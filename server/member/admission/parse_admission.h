@@ -99,7 +99,8 @@ class ParseAdmission {
  private:
   // Its figures leave out the bookings from kProposed on.
   struct Lane {
-    Lane(const base::Clock* clock, absl::Duration timeout) : queue(nullptr, clock, timeout) {}
+    Lane(const base::ClientMemory* clients, const base::Clock* clock, absl::Duration timeout)
+        : queue(nullptr, clients, clock, timeout) {}
 
     AdmissionQueue queue;
     uint64_t bytes = 0;

@@ -34,9 +34,9 @@ ReadAdmission::ReadAdmission(base::Strand* strand, const base::Clock* clock,
       clock_(clock),
       clients_(clients),
       budget_(budget),
-      timeout_(timeout),
+      timeout_(std::max(timeout, kReadWaitMin)),
       busy_reads_(Positive(processors + 2)) {
-  while (lanes_.size() < 2 * kSizes) lanes_.emplace_back(&running_, clock, timeout);
+  while (lanes_.size() < 2 * kSizes) lanes_.emplace_back(&running_, clients, clock, timeout_);
 }
 
 // Three quarters, so that it also fits while other clients go on working.
@@ -175,9 +175,8 @@ void ReadAdmission::LetIn() {
   if (!std::exchange(letting_in_, true)) {
     claimed_ = wanted_ = 0;
     clients_->reads_wait = false;
-    bool has_refused = false;
     for (size_t lane = lanes_.size(); lane-- > 0;) {
-      has_refused |= lanes_[lane].LetIn([&](base::MemoryQueue::Waiter& read) {
+      lanes_[lane].LetIn([&](base::MemoryQueue::Waiter& read) {
         const uint64_t asked = read.bytes;
         const uint64_t room = RoomInPool(read.owner.get());
         const AdmissionQueue::Decision decision = Decide(lane, room, read);
@@ -188,10 +187,6 @@ void ReadAdmission::LetIn() {
         return decision;
       });
     }
-    // Clients that read nothing are disconnected later than a wait times out. They must still be,
-    // or the next read would fail too.
-    if (has_refused && clients_->reads_wait) refused_until_ = clock_->Monotonic() + timeout_;
-    clients_->reads_wait |= clock_->Monotonic() < refused_until_;
     LetInBackups();
     letting_in_ = false;
   }
@@ -206,7 +201,6 @@ void ReadAdmission::LetIn() {
 
 void ReadAdmission::Stop(const absl::Status& status) {
   stopped_ = status;
-  refused_until_ = -absl::InfiniteDuration();
   clients_->reads_wait = false;
   for (AdmissionQueue& lane : lanes_) lane.RefuseAll(status);
   backups_.RefuseAll(status);

@@ -10,7 +10,7 @@
 //
 // A read does not wait for memory that requests hold, its own or others' that wait too. So while
 // replies hold little, there is room for the longest one. A wait for memory that does not come ends
-// at the request timeout (admission_queue.h).
+// at the request timeout, or kReadWaitMin (admission_queue.h).
 //
 // However much memory is free, a long read also waits while its connection is busy sending a few
 // replies of about its size. Built earlier, it would not arrive earlier.
@@ -38,6 +38,9 @@ inline constexpr uint64_t kTinyReadBytes = 4 << 10;
 inline constexpr uint64_t kSmallReadBytes = 64 << 10;
 // The approximate memory of a running backup: the current chunk, its blobs, and earlier ones.
 inline constexpr uint64_t kBackupBytes = 4 << 20;
+
+// A wait outlasts clients that read nothing. They are disconnected after net::kAbandonedReplyTime.
+inline constexpr absl::Duration kReadWaitMin = absl::Seconds(13);
 
 class ReadAdmission {
  public:
@@ -107,8 +110,6 @@ class ReadAdmission {
   uint64_t claimed_ = 0;  // by the longest read that keeps its place
   uint64_t wanted_ = 0;
   absl::Duration backups_stalled_since_ = absl::InfiniteDuration();  // infinite: they are not
-  // Until then, a read that has timed out still counts for ClientMemory::reads_wait.
-  absl::Duration refused_until_ = -absl::InfiniteDuration();
   bool letting_in_ = false;
   bool look_posted_ = false;
   absl::Status stopped_;

@@ -75,7 +75,14 @@ uint64_t Reads::GuessBytes(const Request& request) const {
 template <typename Read, typename FirstPass>
 void Reads::Run(const Plan& plan, const Read& read, const FirstPass& first_pass, Done done) {
   base::Executor* readers = plan.readers;
-  const auto owner = [&plan] { return base::MemoryOwner::Share(plan.client.owner); };
+  const auto job = [&] {
+    return Job{read,
+               readers,
+               plan.client.cancelled,
+               std::move(done),
+               base::MemoryOwner::Share(plan.client.owner),
+               plan.client.bytes_max};
+  };
   if (!plan.is_long) {
     mvcc::ReadBudget::Limits limits = LimitsOf(plan.bytes_on_loop, plan.client.cancelled);
     limits.nanoseconds = strand_time_left_;
@@ -84,22 +91,20 @@ void Reads::Run(const Plan& plan, const Read& read, const FirstPass& first_pass,
     SpendStrandTime(budget.spent());
     if (budget.lack() == Lack::kNothing) return Answer(std::move(reply), std::move(done));
     if (budget.lack() != Lack::kTime) readers = parts_.process->cold_reader;
-    if (budget.lack() == Lack::kBytes) {
-      return AwaitMore({read, readers, plan.client.cancelled, std::move(done), owner()}, budget);
-    }
+    if (budget.lack() == Lack::kBytes) return AwaitMore(job(), budget);
   }
-  Await({read, readers, plan.client.cancelled, std::move(done), owner()}, first_pass(),
-        plan.length);
+  Await(job(), first_pass(), plan.length);
 }
 
 void Reads::Await(Job job, uint64_t bytes, ReadAdmission::Length length) {
   base::MemoryOwner* const owner = job.owner.get();
+  // An estimate is no reason to refuse: a reply that is too long ends when it has become so.
+  bytes = std::min({bytes, reply_bytes_max(), job.bytes_max});
   auto turn = [this, job = std::move(job)](absl::StatusOr<ReadAdmission::Permit> permit) mutable {
     if (!permit.ok()) return job.done(permit.status(), {});
     PostToReader(std::move(job), *std::move(permit));
   };
-  // An estimate is no reason to refuse: a reply that is too long ends when it has become so.
-  parts_.admission->Ask(owner, std::min(bytes, reply_bytes_max()), std::move(turn), length);
+  parts_.admission->Ask(owner, bytes, std::move(turn), length);
 }
 
 void Reads::PostToReader(Job job, ReadAdmission::Permit permit) {
@@ -145,11 +150,13 @@ bool Reads::MakeRoom(const base::MemoryOwner* owner, const mvcc::ReadBudget& out
 }
 
 void Reads::AwaitMore(Job job, const mvcc::ReadBudget& outgrown) {
-  if (!outgrown.limits().may_grow) {
+  const bool is_at_own_max = outgrown.limits().bytes >= job.bytes_max;
+  if (!outgrown.limits().may_grow || is_at_own_max) {
     // Posted, because it may close connections.
-    auto give_up = [this, alive = lifetime_.token(), job = std::move(job), outgrown]() mutable {
+    auto give_up = [this, alive = lifetime_.token(), job = std::move(job), outgrown,
+                    is_at_own_max]() mutable {
       if (!alive) return job.done(ApiError(ErrorId::kStopped), {});
-      if (MakeRoom(job.owner.get(), outgrown)) {
+      if (!is_at_own_max && MakeRoom(job.owner.get(), outgrown)) {
         return Await(std::move(job), reply_bytes_max(), ReadAdmission::Length::kKnown);
       }
       job.read = nullptr;
@@ -304,8 +311,8 @@ void Reads::DoReadOnlyTxn(const TxnToRead& txn, Done done) {
   Run(
       {parts_.process->txn_reader,
        is_long,
-       parts_.admission->Room(txn.owner),
-       {txn.cancelled, txn.owner}},
+       std::min(parts_.admission->Room(txn.owner), txn.bytes_max),
+       {txn.cancelled, txn.owner, txn.bytes_max}},
       read, [&] { return GuessBytes(*request); }, std::move(done));
 }
 

@@ -41,6 +41,7 @@ struct TxnToRead {
   bool serializable = false;
   const std::atomic<bool>* cancelled = nullptr;  // true: its client has given up
   base::MemoryOwner* owner = nullptr;            // of the reply's memory
+  uint64_t bytes_max = UINT64_MAX;               // a longer reply is refused
 };
 
 class Reads {
@@ -62,6 +63,7 @@ class Reads {
   struct Client {
     const std::atomic<bool>* cancelled = nullptr;
     base::MemoryOwner* owner = nullptr;
+    uint64_t bytes_max = UINT64_MAX;
   };
 
   // Views must stay valid until `done` runs.
@@ -101,6 +103,7 @@ class Reads {
     const std::atomic<bool>* cancelled = nullptr;
     Done done;
     std::shared_ptr<base::MemoryOwner> owner;
+    uint64_t bytes_max = UINT64_MAX;
   };
 
   void DoRange(const apply::RangeView& range, Done done);

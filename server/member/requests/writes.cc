@@ -40,51 +40,55 @@ struct Writes::HeldChange {
         kind(change.kind),
         body(change.body),
         who(change.who),
-        owner(change.owner),
+        call(change.call),
+        reply_bytes_max(change.reply_bytes_max),
         done(std::move(then)) {}
-  Change change() const { return {*txn, kind, body, who, owner, is_wide ? txn : nullptr}; }
+  Change change() const {
+    return {*txn, kind, body, who, call, is_wide ? txn : nullptr, reply_bytes_max};
+  }
 
   const bool is_wide;
   const std::shared_ptr<const etcdserverpb::TxnRequest> txn;
   const apply::RequestKind kind;
   const std::string body;
   const auth::AuthInfo who;
-  base::MemoryOwner* const owner;
+  const WriteCall call;
+  const uint64_t reply_bytes_max;
   Done done;
   etcdserverpb::TxnRequest reads;
   ProposalId id = 0;
 };
 
 ProposalId Writes::ProposePut(const apply::PutView& put, std::string_view body, Done done,
-                              const auth::AuthInfo& who, base::MemoryOwner* owner) {
+                              const auth::AuthInfo& who, const WriteCall& call) {
   const auto added = parts_.index_guard->CheckPut(put.key, put.lease, *parts_.store);
   if (!added.ok()) return Refuse(DenialOr(added.status(), who, put), std::move(done));
   const int64_t cost = apply::PutCost(put.key.size(), put.value.size());
   return Expect(
       parts_.member->ProposeWithinQuota(apply::RequestKind::kPut, body, cost, std::move(done), who),
-      owner, *added);
+      call.owner, *added);
 }
 
 ProposalId Writes::DeleteRange(std::string_view body, Done done, const auth::AuthInfo& who,
-                               base::MemoryOwner* owner) {
+                               const WriteCall& call) {
   const auto request = apply::ParseDeleteRange(body);
   if (!request || request->range_end.empty()) {
     return Expect(parts_.member->Propose(apply::RequestKind::kDeleteRange, body, std::move(done),
                                          Proposer::kAnyone, who),
-                  owner);
+                  call.owner);
   }
   etcdserverpb::TxnRequest txn;
   auto* const range = txn.add_success()->mutable_request_delete_range();
   range->set_key(request->key.data(), request->key.size());
   range->set_range_end(request->range_end.data(), request->range_end.size());
   range->set_prev_kv(request->prev_kv);
-  return CheckReply({txn, apply::RequestKind::kDeleteRange, body, who, owner}, std::move(done));
+  return CheckReply({txn, apply::RequestKind::kDeleteRange, body, who, call}, std::move(done));
 }
 
 ProposalId Writes::WideTxn(std::shared_ptr<const etcdserverpb::TxnRequest> request,
-                           std::string_view body, Done done, const auth::AuthInfo& who,
-                           base::MemoryOwner* owner) {
-  return CheckReply({*request, apply::RequestKind::kTxn, body, who, owner, request},
+                           std::string_view body, uint64_t reply_bytes_max, Done done,
+                           const auth::AuthInfo& who, const WriteCall& call) {
+  return CheckReply({*request, apply::RequestKind::kTxn, body, who, call, request, reply_bytes_max},
                     std::move(done));
 }
 
@@ -105,12 +109,16 @@ ProposalId Writes::AfterMeasuring(const Change& change, bool is_long, Done done,
   return 0;
 }
 
+uint64_t Writes::ReplyBytesMax(const Change& change) const {
+  return std::min(parts_.reads->reply_bytes_max(), change.reply_bytes_max);
+}
+
 // An error after the change would read as if nothing had happened. The index does not know the
 // lengths of values on disk, so a reply that might not fit is read once on trial.
 ProposalId Writes::CheckReply(const Change& change, Done done) {
   using Trial = std::optional<etcdserverpb::TxnRequest>;
   const auto measure = [bytes = apply::ReplyBytes::AtMost(*parts_.store, options_.value_bytes_max),
-                        bytes_max = parts_.reads->reply_bytes_max()](const auto& txn) {
+                        bytes_max = ReplyBytesMax(change)](const auto& txn) {
     return bytes.Of(txn) <= bytes_max ? Trial() : ReadsOf(txn);
   };
   const auto reads = [](const etcdserverpb::RequestOp& op) {
@@ -141,11 +149,14 @@ ProposalId Writes::TryReply(const Change& change, etcdserverpb::TxnRequest reads
     }
     absl::Status too_long = absl::ResourceExhaustedError(
         absl::StrCat("etcdserver: nothing is changed: the reply would take more than the ",
-                     parts_.reads->reply_bytes_max(),
+                     ReplyBytesMax(held->change()),
                      " bytes that this member has memory for; ask for fewer keys at a time"));
     held->done(DenialOr(std::move(too_long), held->who, *held->txn), {});
   };
-  parts_.reads->ReadOnlyTxn({.request = &held->reads, .serializable = true, .owner = held->owner},
+  parts_.reads->ReadOnlyTxn({.request = &held->reads,
+                             .serializable = true,
+                             .owner = held->call.owner,
+                             .bytes_max = held->reply_bytes_max},
                             then);
   return held->id;
 }
@@ -200,6 +211,8 @@ void Writes::ProposeWhenEvicted(std::unique_ptr<HeldChange> held, const Deletion
 }
 
 ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done done) {
+  if (change.call.HasEnded())
+    return Refuse(absl::CancelledError("context canceled"), std::move(done));
   const etcdserverpb::TxnRequest& request = change.txn;
   const auth::AuthInfo& who = change.who;
   if (change.kind == apply::RequestKind::kDeleteRange) {
@@ -207,7 +220,7 @@ ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done 
     if (!room.ok()) return Refuse(DenialOr(std::move(room), who, request), std::move(done));
     return Expect(
         parts_.member->Propose(change.kind, change.body, std::move(done), Proposer::kAnyone, who),
-        change.owner);
+        change.call.owner);
   }
   const membership::Version level = parts_.versions->level();
   absl::Status allowed = apply::CheckTxnForLog(level, request);
@@ -226,7 +239,7 @@ ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done 
   if (!room.ok()) return Refuse(DenialOr(std::move(room), who, request), std::move(done));
   return Expect(parts_.member->ProposeWithinQuota(change.kind, change.body, apply::TxnCost(request),
                                                   std::move(done), who),
-                change.owner, *added);
+                change.call.owner, *added);
 }
 
 ProposalId Writes::Expect(ProposalId id, base::MemoryOwner* owner, uint64_t added_bytes) {

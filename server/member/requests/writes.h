@@ -25,6 +25,14 @@
 
 namespace etcdd::server {
 
+// The call that has sent a write. Both fields must stay valid as long as the write's `done`.
+struct WriteCall {
+  base::MemoryOwner* owner = nullptr;         // holds the memory of a long reply
+  std::function<bool()> has_ended = nullptr;  // then a write that has waited is not proposed
+
+  bool HasEnded() const { return has_ended && has_ended(); }
+};
+
 class Writes {
  public:
   // Borrowed, outliving this.
@@ -54,19 +62,18 @@ class Writes {
 
   // `body` is the serialized request; it must stay valid until these return. While authentication
   // is on, kNobody is refused. A write that waits to be measured, or for a second look at its
-  // quotas, has no id yet, and cannot be withdrawn. `owner` holds the memory of a long reply, and
-  // must live as long as `done`.
+  // quotas, has no id yet.
   ProposalId Put(const apply::PutView& put, std::string_view body, Done done,
-                 const auth::AuthInfo& who = auth::kNobody, base::MemoryOwner* owner = nullptr);
+                 const auth::AuthInfo& who = auth::kNobody, const WriteCall& call = {});
   ProposalId DeleteRange(std::string_view body, Done done,
-                         const auth::AuthInfo& who = auth::kNobody,
-                         base::MemoryOwner* owner = nullptr);
+                         const auth::AuthInfo& who = auth::kNobody, const WriteCall& call = {});
   ProposalId Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
-                 const auth::AuthInfo& who = auth::kNobody, base::MemoryOwner* owner = nullptr);
+                 const auth::AuthInfo& who = auth::kNobody, const WriteCall& call = {});
   // The same for a wide one (apply/wide_txn.h). It is measured on reader(), and only apply asks the
   // quotas of prefixes.
   ProposalId WideTxn(std::shared_ptr<const etcdserverpb::TxnRequest> request, std::string_view body,
-                     Done done, const auth::AuthInfo& who, base::MemoryOwner* owner = nullptr);
+                     uint64_t reply_bytes_max, Done done, const auth::AuthInfo& who,
+                     const WriteCall& call);
   base::Executor* reader() const { return parts_.reader; }
   base::Executor* decider() const { return parts_.decider; }
 
@@ -77,8 +84,9 @@ class Writes {
     apply::RequestKind kind;
     std::string_view body;
     const auth::AuthInfo& who;
-    base::MemoryOwner* owner;
+    const WriteCall& call;
     std::shared_ptr<const etcdserverpb::TxnRequest> wide = nullptr;  // owns a wide `txn`
+    uint64_t reply_bytes_max = UINT64_MAX;  // beside the limit for all replies
   };
   struct HeldChange;
 
@@ -88,8 +96,10 @@ class Writes {
   absl::Status JudgeByQuotas(const etcdserverpb::TxnRequest& request,
                              const auth::AuthInfo* caller) const;
 
+  uint64_t ReplyBytesMax(const Change& change) const;
+
   ProposalId ProposePut(const apply::PutView& put, std::string_view body, Done done,
-                        const auth::AuthInfo& who, base::MemoryOwner* owner);
+                        const auth::AuthInfo& who, const WriteCall& call);
   // Calls `then(change, measure(change.txn), done)`. `measure` runs on the reader if it is long.
   template <typename Measure, typename Then>
   ProposalId AfterMeasuring(const Change& change, bool is_long, Done done, Measure measure,

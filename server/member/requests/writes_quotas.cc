@@ -22,32 +22,33 @@ constexpr int64_t kComparedKeysForQuotaMax = 256;
 }  // namespace
 
 ProposalId Writes::Put(const apply::PutView& put, std::string_view body, Done done,
-                       const auth::AuthInfo& who, base::MemoryOwner* owner) {
-  if (JudgeByQuotas(put, nullptr).ok()) return ProposePut(put, body, std::move(done), who, owner);
-  parts_.member->LinearizableRead([this, body = std::string(body), who, owner,
+                       const auth::AuthInfo& who, const WriteCall& call) {
+  if (JudgeByQuotas(put, nullptr).ok()) return ProposePut(put, body, std::move(done), who, call);
+  parts_.member->LinearizableRead([this, body = std::string(body), who, call,
                                    done = std::move(done)](absl::Status status) mutable {
     if (!status.ok()) return done(std::move(status), {});
+    if (call.HasEnded()) return done(absl::CancelledError("context canceled"), {});
     const apply::PutView held = apply::ParsePut(body).value_or(apply::PutView());
     status = DenialOr(absl::OkStatus(), who, held);
     if (status.ok()) status = JudgeByQuotas(held, &who);
     if (!status.ok()) return done(std::move(status), {});
-    ProposePut(held, body, std::move(done), who, owner);
+    ProposePut(held, body, std::move(done), who, call);
   });
   return 0;
 }
 
 ProposalId Writes::Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
-                       const auth::AuthInfo& who, base::MemoryOwner* owner) {
+                       const auth::AuthInfo& who, const WriteCall& call) {
   if (JudgeByQuotas(request, nullptr).ok()) {
-    return CheckReply({request, apply::RequestKind::kTxn, body, who, owner}, std::move(done));
+    return CheckReply({request, apply::RequestKind::kTxn, body, who, call}, std::move(done));
   }
-  parts_.member->LinearizableRead([this, held = request, body = std::string(body), who, owner,
+  parts_.member->LinearizableRead([this, held = request, body = std::string(body), who, call,
                                    done = std::move(done)](absl::Status status) mutable {
     if (!status.ok()) return done(std::move(status), {});
     status = DenialOr(absl::OkStatus(), who, held);
     if (status.ok()) status = JudgeByQuotas(held, &who);
     if (!status.ok()) return done(std::move(status), {});
-    CheckReply({held, apply::RequestKind::kTxn, body, who, owner}, std::move(done));
+    CheckReply({held, apply::RequestKind::kTxn, body, who, call}, std::move(done));
   });
   return 0;
 }

@@ -164,6 +164,16 @@ class WideTxnTest(case.ProcessesTest):
                          request, timeout=120)
         self.assertEqual(client.get(b"done").kvs[0].version, 1)
 
+    def test_its_nested_txns_and_its_reply_count_too(self):
+        client = self.client(self.member(f"--memory-limit-bytes={128 << 20}").start())
+        client.put(GET["request_range"]["key"], bytes(200))
+        for ops, remedy in (([{"request_txn": {}}] * 345_000, "send fewer operations"),
+                            ([GET] * 140_000, "ask for fewer keys")):
+            request = txn([{"request_put": {"key": b"done"}}], ops).SerializeToString()
+            self.assert_code(grpc.StatusCode.RESOURCE_EXHAUSTED, remedy, client.Txn, request,
+                             timeout=120)
+        self.assertFalse(client.get(b"done").kvs)
+
     def test_as_json(self):
         m = self.member().start()
         ops = [{"request_put": {"key": base64.b64encode(key).decode()}} for key in KEYS]

@@ -46,7 +46,7 @@ class SlowLinkTest(ClusterTest):
     def test_replies_of_writes_wait_for_their_clients_link_without_a_timeout(self):
         m = self.member(f"--memory-limit-bytes={128 * MIB}").start()
         direct = self.client(m)
-        for prefix, number in itertools.product(b"abc", range(220)):
+        for prefix, number in itertools.product(b"abcd", range(220)):
             direct.put(b"%c%d" % (prefix, number), LARGE[:100_000])
         port = member.free_port()
         link = SlowLink(port, m.port)
@@ -56,7 +56,16 @@ class SlowLinkTest(ClusterTest):
         calls = [slow.DeleteRange.future(
             api.DeleteRangeRequest(key=bytes([prefix]), range_end=bytes([prefix + 1]),
                                    prev_kv=True), timeout=200) for prefix in b"abc"]
+        time.sleep(3)
+        # Its trial waits behind those replies. Whatever it deletes, it must do so by its deadline.
+        abandoned = slow.DeleteRange.future(
+            api.DeleteRangeRequest(key=b"d", range_end=b"z", prev_kv=True), timeout=1)
+        abandoned.exception()
+        time.sleep(2)
+        direct.put(b"later", b"")
         self.assertEqual([len(call.result().prev_kvs) for call in calls], [220] * 3)
+        time.sleep(2)
+        self.assertTrue(direct.get(b"later").kvs)
 
 
 class MemoryWritesTest(ClusterTest):

@@ -15,7 +15,7 @@ namespace etcdd::server {
 namespace {
 
 constexpr int64_t kMB = 1'000'000;
-constexpr absl::Duration kTimeout = absl::Seconds(7);
+constexpr absl::Duration kTimeout = kReadWaitMin;
 
 // The pool has 100 MB, and the reads of one lane run up to 10 MB at a time.
 class ReadAdmissionTest : public ::testing::Test {
@@ -267,14 +267,16 @@ TEST_F(ReadAdmissionTest, AWaitForMemoryEndsAtTheTimeout) {
   EXPECT_TRUE(later->permit.has_value());
 }
 
-TEST_F(ReadAdmissionTest, AClientThatHasMadeAReadTimeOutIsStillDisconnected) {
+TEST_F(ReadAdmissionTest, AWaitOutlastsAClientThatReadsNothing) {
+  admission_ =
+      std::make_unique<ReadAdmission>(&strand_, &clock_, &clients_, &budget_, absl::Seconds(7));
   greedy_.unread.Set(60 * kMB);
   const ReadPointer list = Ask(modest_, 40 * kMB);
-  clock_.AdvanceBy(kTimeout + absl::Seconds(4));
-  EXPECT_EQ(list->status, MemoryTimeoutError());
+  clock_.AdvanceBy(absl::Seconds(11));
   EXPECT_TRUE(clients_.NeedsReplies(greedy_.owner.get()));
-  clock_.AdvanceBy(kTimeout);
-  EXPECT_FALSE(clients_.NeedsReplies(greedy_.owner.get()));
+  greedy_.unread.Set(0);
+  Wait();
+  EXPECT_TRUE(list->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, AQueueThatMovesRefusesNobody) {
@@ -289,6 +291,18 @@ TEST_F(ReadAdmissionTest, AQueueThatMovesRefusesNobody) {
     clients_.unread_text.Set(90 * kMB);
     list->permit.reset();
   }
+}
+
+TEST_F(ReadAdmissionTest, NobodyIsRefusedWhileSlowClientsTakeTheirReplies) {
+  greedy_.unread.Set(90 * kMB);
+  const ReadPointer list = Ask(modest_, 20 * kMB);
+  for (int i = 0; i < 5; ++i) {
+    clock_.AdvanceBy(kTimeout / 2);
+    greedy_.unread.Add(-kMB);
+  }
+  EXPECT_TRUE(list->status.ok());
+  clock_.AdvanceBy(kTimeout + absl::Seconds(1));
+  EXPECT_EQ(list->status, MemoryTimeoutError());
 }
 
 TEST_F(ReadAdmissionTest, AWaitForTheReadersOrForTheOwnLinkHasNoTimeout) {

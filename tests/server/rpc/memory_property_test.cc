@@ -99,7 +99,7 @@ class MemoryPropertyTest : public AuthServiceTest, public ::testing::WithParamIn
     EXPECT_TRUE(Get(user, "k").ok());
     member_.clock.AdvanceBy(load_.commit);
     member_.wal.Release();
-    member_.clock.AdvanceBy(member_.options.RequestTimeout() + kHousekeepingInterval);
+    member_.clock.AdvanceBy(kReadWaitMin + kHousekeepingInterval);
 
     std::vector<absl::Status> answers;
     int64_t applied = 0;

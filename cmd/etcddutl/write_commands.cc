@@ -110,7 +110,8 @@ absl::Status SnapshotExport(const std::string& source_path, const std::string& p
 }
 
 absl::Status Import(const ImportFlags& flags) {
-  const server::DataDir from(flags.from, flags.from_wal_dir);
+  const server::DataDir from =
+      server::FindDataDir(*base::NewPosixFileSystem(), flags.from, flags.from_wal_dir);
   const server::DataDir to(flags.to, flags.to_wal_dir);
   ETCDD_LOG(kInfo, "importing an etcd data directory", {{"from", from.root()}, {"to", to.root()}});
   backup::Offline offline = Telling("importing an etcd data directory");

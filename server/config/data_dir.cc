@@ -98,7 +98,8 @@ DataDir::DataDir(std::string root, std::string dedicated_wal_dir)
 
 DataDir FindDataDir(base::FileSystem& fs, const std::string& path, std::string dedicated_wal_dir) {
   DataDir dir(path, std::move(dedicated_wal_dir));
-  dir.is_set_aside_ = fs.Exists(JoinPath(path, kVersionFileName));
+  dir.is_set_aside_ = fs.Exists(JoinPath(path, kVersionFileName)) ||
+                      (fs.Exists(JoinPath(path, "snap/db")) && !fs.Exists(dir.MemberDir()));
   return dir;
 }
 

@@ -391,11 +391,12 @@ bool RequestsFail(const v1::OverviewResponse& overview) {
     if (!each.is_learner())
       majority += each.is_reachable() && !each.vitals().disk_is_full() ? 1 : -1;
   }
-  // Another writer of the archive makes no request fail. Neither does a full member that the
+  // Another cluster makes no request fail. Neither does a full member that the
   // cluster does not need: it sends its clients to the others.
   return std::ranges::any_of(overview.conditions(), [majority](const v1::Condition& each) {
     return each.severity() == v1::Condition::CRITICAL &&
            !IsKind(each, base::ConditionKind::kBackupTwoClusters) &&
+           !IsKind(each, base::ConditionKind::kOtherCluster) &&
            !(majority > 0 && IsKind(each, base::ConditionKind::kDiskFull));
   });
 }

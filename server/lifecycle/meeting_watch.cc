@@ -176,8 +176,7 @@ std::optional<YieldMark> MeetingWatch::MeetUnlistedSender(uint64_t sender, bool 
   }
   const PeerIdentity own = parts_.host->peer_client()->IdentityFor(sender);
   const std::string peer = "member " + base::LogId(sender);
-  if (DecideOnUnlistedSender(own.bootstrap, cluster.removed_ids().empty(), is_leader) ==
-      membership::Verdict::kServe) {
+  if (DecideOnUnlistedSender(membership::SideOf(own), is_leader) == membership::Verdict::kServe) {
     GoOnApart(absl::StrCat(peer, " is of cluster ", base::LogId(own.cluster_id),
                            " with other data: it lists this member, which has never had it"));
     return std::nullopt;

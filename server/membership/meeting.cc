@@ -32,8 +32,12 @@ bool HasLostItsPast(const MeetingSide& own, const MeetingSide& other) {
   // Not OriginOf: an upgrade must not stop a cluster that an older release has created.
   if (own.history.origin != Origin::kCreatedEmpty || !other.knows_other) return false;
   // The data of a restore or a failover is older than its history.
-  const bool is_older = other.history.origin == Origin::kCreatedEmpty &&
-                        own.history.began_at_seconds < other.history.began_at_seconds;
+  // A clock may have been reset, so the revisions must agree with it.
+  const bool is_older =
+      other.history.origin == Origin::kCreatedEmpty &&
+      own.history.began_at_seconds < other.history.began_at_seconds &&
+      (own.revision == 0 ||
+       own.revision + static_cast<int64_t>(own.unapplied_entries) >= other.revision);
   return !own.has_writes || (other.has_writes && !is_older);
 }
 
@@ -112,12 +116,11 @@ Verdict DecideMeeting(const Meeting& meeting) {
   return expects_other && !has_only_writes ? Verdict::kWait : Verdict::kServe;
 }
 
-Verdict DecideOnUnlistedSender(const BootstrapId& own, bool is_alone, bool sender_leads) {
-  if (IsChosen({.history = own})) return Verdict::kServe;
-  // Without a recorded origin, a removal may be from --force-new-cluster. Beside a leader with a
-  // longer log, etcd does not serve either.
-  const bool has_lost_its_past = own.origin == Origin::kCreatedEmpty || (is_alone && sender_leads);
-  return has_lost_its_past ? Verdict::kYield : Verdict::kServe;
+Verdict DecideOnUnlistedSender(const MeetingSide& own, bool sender_leads) {
+  // A leader has a quorum that counts this member, and etcd exits beside one. Any other sender may
+  // be a forgotten machine.
+  const bool is_empty = own.history.origin == Origin::kCreatedEmpty && !own.has_writes;
+  return sender_leads || is_empty ? Verdict::kYield : Verdict::kServe;
 }
 
 MeetingSide SideOf(const PeerIdentity& identity) {

@@ -54,8 +54,7 @@ Verdict DecideMeeting(const Meeting& meeting);
 
 // For the only voter of a cluster that gets raft messages from a member that it has never had. The
 // sender is etcd, or has this very history, so it tells nothing but that it lists this member.
-// `is_alone` is as in LocalFacts.
-Verdict DecideOnUnlistedSender(const BootstrapId& own, bool is_alone, bool sender_leads);
+Verdict DecideOnUnlistedSender(const MeetingSide& own, bool sender_leads);
 
 // What a running member knows about itself and about the sender of an identity.
 struct LocalFacts {

@@ -105,13 +105,11 @@ TEST_F(IdentityScenario, EmptyClusterThatHasYieldedWaitsAfterAPowerCutWithoutIts
   ExpectWaits(&member(1));
 }
 
-// A peer that has seen the founder publish answers a request that still says "founding".
 TEST_F(IdentityScenario, FirstMemberYieldsIfItsDiskIsFromBeforeTheOthersJoined) {
   Start(1);
   Put(&member(0), "k", "alone");
   const SimDisk::Files alone = member(0).disk().CopyFiles(kDataDir);
   SimMember* const second = Grow();
-  RunFor(absl::Seconds(6));
   Grow();
   ASSERT_TRUE(MoveLeader(&member(0), IdOf(second)).ok());
   Put(second, "k", "grown");
@@ -127,6 +125,7 @@ TEST_F(IdentityScenario, FirstMemberYieldsIfItsDiskIsFromBeforeTheOthersJoined) 
   Put(second, "k", "later");
 }
 
+// A peer that has seen the founder publish answers a request that still says "founding".
 TEST_F(IdentityScenario, LateAnswerOfItsOwnClusterStopsNoFounder) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     SCOPED_TRACE(seed);

@@ -51,8 +51,11 @@ class SimCluster {
   SimMember* AddCopy(SimMember* original);
   // `removed` is told whenever a member has stopped since it is none any more.
   void OnRemoval(std::function<void(SimMember*)> removed) { on_removal_ = std::move(removed); }
-  // Members found a second cluster, whose terms begin anew.
-  void ForgetLeaders() { leaders_.clear(); }
+  // Members found a second cluster, whose terms and indexes begin anew.
+  void ForgetLeaders() {
+    leaders_.clear();
+    states_.clear();
+  }
   void Fail(std::string text) const { world_.fail(std::move(text)); }
   // `start` is told whenever a member begins a repair, within its process.
   void OnRepair(std::function<void(SimMember*)> start) { on_repair_ = std::move(start); }

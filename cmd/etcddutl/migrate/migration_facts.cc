@@ -14,6 +14,7 @@
 #include "server/base/json.h"
 #include "server/base/status_macros.h"
 #include "server/membership/etcd_release.h"
+#include "server/membership/peer_hash.h"
 #include "server/membership/peer_members.h"
 #include "server/net/tls/tls_stream.h"
 
@@ -45,7 +46,9 @@ struct Hash {
 
 absl::StatusOr<Hash> AskHash(MemberClient& ask, const membership::Member& member,
                              int64_t revision) {
-  const std::string body = absl::StrCat("{\"revision\":", revision, "}");
+  nlohmann::json request = {{"revision", revision}};
+  if (member.is_learner) request[membership::kHashStandbyKey] = true;
+  const std::string body = request.dump();
   ETCDD_ASSIGN_OR_RETURN(const PeerReply reply,
                          ask.AskPeer(member.peer_urls, Get("/members/hashkv", body), kHashTimeout));
   const auto object = base::ParseJson(reply.body);

@@ -249,6 +249,11 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
     const char* const stop = CountVoters(cluster) > 2 ? ". Stop it first" : "";
     // etcd has room for only one learner by default.
     const bool has_room = next.is_learner || CountVoters(cluster) == std::ssize(cluster.members);
+    if (!has_room && CountVoters(cluster) < 3) {
+      return Stop(
+          "etcd takes no second learner, and a new voter would stop all writes until it runs. "
+          "Promote or remove the learner first");
+    }
     absl::StrAppend(&text, "replace ", NameOf(next), stop, ":\n  etcdctl member remove ",
                     base::LogId(next.id), "\n  etcdctl member add ", next.name,
                     has_room ? " --learner" : "",

@@ -201,10 +201,10 @@ class FailoverCommand {
                        ". This failover does not keep its writes"));
     }
     if (untold.empty()) return Say("most writes: " + BestSourceText(sources));
-    Say(absl::StrCat(
-        "most writes: not known, because ", untold,
-        " does not tell its raft index. `etcdctl endpoint status` shows it: the member "
-        "with the highest index has the most writes"));
+    Say(absl::StrCat("most writes: not known, because ", untold,
+                     " does not tell its raft index. `etcdctl endpoint status` shows it. If it is "
+                     "above this member's commit index, ",
+                     plan.commit_index, ", that member has more writes"));
   }
 
   absl::Status Write(FailoverRecord* record) {

@@ -209,6 +209,15 @@ absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
                      YieldMarkPath(DataDir(config.data_dir))));
     return plan;
   }
+  if (request.asks_peers && state.history.origin == membership::Origin::kCreatedEmpty &&
+      log.knows_all_others && log.others.empty() && log.removed_ids.empty() &&
+      config.initial_cluster.size() > 1) {
+    plan.refusal = absl::FailedPreconditionError(
+        "its data has never had the other members of --initial-cluster, so it may have begun on an "
+        "empty disk. Check that its disk is mounted, choose another member, or restore the backup. "
+        "If it is the right one, list only this member");
+    return plan;
+  }
   // A member that cannot vote in its former cluster any more does not complete a quorum there.
   const bool has_left = state.failover.has_value() || state.note == DirectoryState::Note::kRemoved;
   if (has_left || !log.knows_all_others) log.voters.clear();

@@ -335,9 +335,9 @@ void Repairer::AskForState(const std::vector<std::string>& urls, const server::L
   refusal_ = reply.ok() ? absl::StrCat(reply->status, ": ", reply->body)
                         : std::string(reply.status().message());
   if (reply.ok() && reply->status == 404) {
-    refusal_ = absl::StrCat(
-        urls.front(), " runs etcd, which cannot send its state. If all others ",
-        "do, replace this member: ", Advice(Remedy::kJoinAgain, SetupOf(config_, log.member_id)));
+    refusal_ = absl::StrCat(urls.front(), " runs etcd, which cannot send its state. If all others ",
+                            "do, replace this member: ",
+                            Advice(Remedy::kReplaceMember, SetupOf(config_, log.member_id)));
   }
 }
 

@@ -48,6 +48,16 @@ class EmptiedFirstMemberTest(AutoCase):
         self.assertIn(YIELDS, utl("failover", "--", *first.command()[1:]).stderr)
         self.assert_waits(first.launch(), YIELDS)
 
+    def test_it_does_not_fail_over_for_the_members_that_it_has_never_had(self):
+        first, *_ = members = self.grown()
+        kill(*members)
+        wipe(first)
+        self.ask(first.launch(), lambda client: client.put(b"meanwhile", b"v"))
+        first.kill()
+        refused = utl("failover", "--", *first.command()[1:], "--initial-cluster",
+                      ",".join(f"{m.name}={m.peer_url}" for m in members))
+        self.assertIn("has never had the other members", refused.stderr)
+
     def test_a_leftover_force_flag_does_not_make_its_empty_store_count(self):
         first, *others = self.grown()
         kill(*others)
@@ -96,7 +106,7 @@ class EmptiedFirstMemberTest(AutoCase):
         launch(first, lost)
         fourth = self.add_voter(first)
         kill(first, lost, fourth)
-        self.assertRegex(utl(*dry_run).stdout, "most writes: not known.*endpoint status")
+        self.assertRegex(utl(*dry_run).stdout, "most writes: not known.*status.*commit index")
 
     def test_a_survivor_that_has_removed_it_stops_it_too(self):
         first, survivor, last = self.grown()

@@ -37,6 +37,8 @@ class Pages(http.server.BaseHTTPRequestHandler):
             status, content = 400, "mvcc: required revision is a future revision"
         elif revision == me.compacted:  # etcd remembers the hash from before the compaction
             content.update(hash=6, compact_revision=-1)
+        if body and me.is_standby and "etcdd-standby" not in json.loads(body):
+            status, content = 400, "this member is a standby, and checks its own hash"
         answer = json.dumps(content).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(answer)))
@@ -55,7 +57,7 @@ class MigrateClusterTest(unittest.TestCase):
     def play(self, number):
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Pages)
         server.listed, server.revision, server.hashes = self.listed, 5, 0
-        server.odd, server.compacted = {}, None
+        server.odd, server.compacted, server.is_standby = {}, None, False
         urls = [f"http://127.0.0.1:{server.server_port}"]
         self.listed.append(dict(id=number, name=f"m{number}", peerURLs=urls, clientURLs=urls))
         # shutdown() takes as long as the interval.
@@ -76,6 +78,10 @@ class MigrateClusterTest(unittest.TestCase):
     def test_an_idle_cluster_that_is_compacted_at_its_revision(self):
         self.members[1].compacted = 5
         self.assertIn("Next: stop m1", migrate(self.listed[0]["peerURLs"][0]).stdout)
+
+    def test_a_standby_is_asked_as_one(self):
+        self.members[2].is_standby = self.listed[2]["isLearner"] = True
+        self.assertIn("Next: stop", migrate(self.listed[0]["peerURLs"][0]).stdout)
 
     def test_no_finish_while_members_run_etcd(self):
         self.assertRegex(self.refusal("--finish", "--yes"), "cannot be finished yet: .*stop m1")

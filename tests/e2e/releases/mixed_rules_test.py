@@ -97,13 +97,22 @@ class MixedRulesTest(MixedCase):
         for table in pathlib.Path(ours.data_dir).glob("member/snap/*/*.sst"):
             table.write_bytes(b"x" * table.stat().st_size)
         ours.launch().wait_for_log("no other member can send its state now; trying again")
-        self.assertRegex(ours.log_text(), "runs etcd.*replace this member")
+        self.assertRegex(ours.log_text(), "runs etcd.*replace this member.*member add")
 
         self.assertEqual(second.terminate(), 0)
         self.assertIn("--force-new-cluster",
                       utl("failover", "--", "--data-dir", second.data_dir).stderr)
-        self.assertIn("etcddutl import", utl("backup", "lost-writes", "--endpoints", first.endpoint,
-                                             "--old-data-dir", second.data_dir).stderr)
+        first.kill()
+        alone = self.member().start()
+        aside = os.path.join(second.data_dir, "member.replaced.1")
+        for old in second.data_dir, aside:
+            refused = utl("backup", "lost-writes", "--endpoints", alone.endpoint,
+                          "--old-data-dir", old)
+            self.assertIn("etcddutl import", refused.stderr)
+            if old != aside:
+                os.rename(os.path.join(old, "member"), aside)
+        imported = utl("import", "--data-dir", aside, "--to", os.path.join(second.scratch, "new"))
+        self.assertEqual(imported.returncode, 0, imported.stderr)
 
     def test_a_take_over_waits_for_silent_members(self):
         *silent, third = self.etcd("3.5.36")

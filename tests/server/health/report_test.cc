@@ -190,6 +190,11 @@ TEST_F(HealthReportTest, AFullMemberMakesRequestsFailOnlyIfTheClusterNeedsIt) {
   EXPECT_TRUE(Report().summary().starts_with("Requests fail"));
 }
 
+TEST_F(HealthReportTest, AnotherClusterMakesNoRequestFail) {
+  Add(kOtherCluster, 2);
+  EXPECT_FALSE(Report().summary().starts_with("Requests fail"));
+}
+
 TEST_F(HealthReportTest, ARejoinNeedsNewConnections) {
   VitalsOf(2).clear_dial_time_ms();
   EXPECT_EQ(Report().answers().rejoin().verdict(), v1::Answer::NOT_CHECKED);

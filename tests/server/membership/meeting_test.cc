@@ -51,17 +51,14 @@ const char* Broken(const MeetingSide& own, const MeetingSide& other, bool expect
   return "";
 }
 
-TEST(MeetingTest, AnUnlistedSenderStopsNoMemberThatAPersonMayHaveChosen) {
-  const auto decide = [](Origin origin, bool is_alone, bool sender_leads) {
-    return DecideOnUnlistedSender({.origin = origin}, is_alone, sender_leads);
-  };
-  for (const Origin origin : {kRestored, kFailedOver, kForced}) {
-    EXPECT_EQ(decide(origin, true, true), kServe);
+TEST(MeetingTest, AnUnlistedSenderStopsAMemberWithWritesOnlyIfItLeads) {
+  for (const Origin origin : {kUnknown, kCreatedEmpty, kRestored, kFailedOver, kForced}) {
+    const MeetingSide own{.history = {.origin = origin}};
+    EXPECT_EQ(DecideOnUnlistedSender(own, /*sender_leads=*/true), kYield);
+    EXPECT_EQ(DecideOnUnlistedSender(own, /*sender_leads=*/false), kServe);
   }
-  EXPECT_EQ(decide(kCreatedEmpty, false, false), kYield);
-  EXPECT_EQ(decide(kUnknown, true, true), kYield);
-  EXPECT_EQ(decide(kUnknown, true, false), kServe);
-  EXPECT_EQ(decide(kUnknown, false, true), kServe);
+  const MeetingSide empty{.history = {.origin = kCreatedEmpty}, .has_writes = false};
+  EXPECT_EQ(DecideOnUnlistedSender(empty, /*sender_leads=*/false), kYield);
 }
 
 TEST(MeetingTest, AllPairsKeepThePromises) {
@@ -170,8 +167,16 @@ TEST_F(DialTest, ADiskThatReturnsDoesNotYieldToAYoungerCluster) {
   other_.bootstrap.origin = kForced;
   EXPECT_EQ(Decide(), kYield);
   other_.bootstrap.origin = kCreatedEmpty;
+  own_.revision = 20;
   EXPECT_EQ(Decide(), kServe);
   own_.data = DataStatus::kUnused;  // nothing is at stake, and its clock may have been wrong
+  EXPECT_EQ(Decide(), kYield);
+}
+
+TEST_F(DialTest, AClockThatIsBehindSparesNoEmptiedMember) {
+  other_.bootstrap.began_at_seconds = 90;
+  own_.revision = 2;
+  other_.revision = 11;
   EXPECT_EQ(Decide(), kYield);
 }
 

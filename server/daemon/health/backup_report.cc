@@ -52,6 +52,7 @@ void FindBackupConditions(const archive::Status& status, base::Conditions* out) 
   const auto add_finding = [out](base::ConditionKind kind, const std::string& text) {
     if (!text.empty()) out->push_back({kind, text});
   };
+  if (status.store_failure.ok()) add_finding(kBackupFails, status.dry_run.write_refusal);
   add_finding(kBackupTwoClusters, status.dry_run.other_cluster);
   add_finding(kBackupNotRestorable, status.dry_run.failure);
   if (status.dry_run.placement == archive::Placement::kInside) {

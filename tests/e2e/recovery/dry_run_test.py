@@ -142,6 +142,15 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
             if "/log/" not in get.key or size > SMALL_LOG_BYTES:
                 self.assertLess(end, 2000, (get.key, size))
 
+    def test_an_idle_member_that_may_no_longer_write_is_reported(self):
+        store, one = self.in_bucket()
+        self.is_green(one.start())
+        denied = s3_mock.error(403, "AccessDenied")
+        store.choose = lambda request: denied if request.kind == "put" else None
+        self.assertIn(".probe", self.warns(one, "backup_fails"))
+        store.choose = lambda request: None
+        self.is_green(one)
+
     def test_a_disabled_kms_key_counts_only_if_a_backup_needs_it(self):
         store, one = self.in_bucket()
         store.versioned = True

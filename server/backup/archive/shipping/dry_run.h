@@ -67,6 +67,7 @@ struct DryRun {
   std::optional<Rival> rival;  // if that is the failure
   std::string other_cluster;   // a cluster with the same past writes to the archive, too
   Placement placement = Placement::kApart;
+  std::string write_refusal;  // the store denies this member's uploads
 
   std::string timeline;  // the member's; empty: it was not found
   // The timelines that have a log, if the member's is gone or is not the one that a restore takes.
@@ -86,7 +87,7 @@ struct DryRun {
   std::set<std::string> restored_from;  // the ancestors that an operator has left by a restore
 };
 
-// Sets all but `time` and `placement`. Blocks; thread-safe.
+// Sets all but `time`, `placement` and `write_refusal`. Blocks; thread-safe.
 DryRun MakeDryRun(objects::ObjectStore& store, Expectation expected);
 
 }  // namespace etcdd::archive

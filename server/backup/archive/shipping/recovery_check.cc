@@ -32,7 +32,7 @@ RecoveryCheck::RecoveryCheck(const Context* context, WalArchiver* wal_archiver,
 }
 
 void RecoveryCheck::CheckAgain() {
-  is_wanted_ = !Circumstances().empty();
+  is_wanted_ = is_asked_ = !Circumstances().empty();
   BeginIfDue();
 }
 
@@ -91,7 +91,8 @@ void RecoveryCheck::BeginIfDue() {
   if (wal_archiver_.is_looking_again() && since < took_ + kLookAgainWaitMax) return;
   absl::Duration interval =
       wal_archiver_.ships() ? kUploaderDryRunInterval : kFollowerDryRunInterval;
-  if (!last_.failure.empty() || !last_.other_cluster.empty()) interval = kFailedDryRunInterval;
+  if (!last_.failure.empty() || !last_.other_cluster.empty() || !last_.write_refusal.empty())
+    interval = kFailedDryRunInterval;
   interval = std::max({interval, context_.options.chores_interval, kDryRunTimePart * took_});
   std::string circumstances = Circumstances();
   const bool has_cause = std::exchange(is_wanted_, false) || circumstances != circumstances_;
@@ -107,6 +108,7 @@ void RecoveryCheck::BeginIfDue() {
       context_.checks, lifetime_,
       [store = context_.store, check_key = context_.check_key, placement = context_.placement,
        dir = context_.directory, is_in_touch = context_.source->keeps_up(),
+       tests_write = std::exchange(is_asked_, false) || !last_.write_refusal.empty(),
        expected = MakeExpectation()]() mutable {
         if (!is_in_touch) {
           const membership::BootstrapId id = server::StoredBootstrapId(*dir.fs, dir.paths);
@@ -115,6 +117,12 @@ void RecoveryCheck::BeginIfDue() {
         const absl::Status key = check_key();
         DryRun result = key.ok() ? MakeDryRun(*store, expected) : DryRun();
         if (!key.ok()) result.failure = std::string(key.message());
+        // New credentials need no restart, and a follower or an idle leader uploads nothing.
+        if (tests_write && result.window.has_value()) {
+          const absl::Status written = store->Check(objects::Access::kWrite);
+          if (absl::IsPermissionDenied(written))
+            result.write_refusal = std::string(written.message());
+        }
         result.time = expected.now;
         result.placement = placement();
         return result;

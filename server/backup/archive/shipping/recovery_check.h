@@ -52,6 +52,7 @@ class RecoveryCheck {
   std::string circumstances_;                        // of the last dry run
   std::optional<std::set<std::string>> contenders_;  // likewise
   bool is_wanted_ = false;
+  bool is_asked_ = false;  // by an operator, so the run also tests the permission to write
   bool is_running_ = false;
   absl::Duration begun_at_ = -absl::InfiniteDuration();
   absl::Duration took_;

@@ -263,7 +263,8 @@ class ShellLine {
         bare_ += c;
       }
     }
-    for (const absl::string_view part : absl::StrSplit(bare_, absl::ByAnyChar(";&|()"))) {
+    for (const absl::string_view part :
+         absl::StrSplit(WithoutSubstitutions(bare_), absl::ByAnyChar(";&|()"))) {
       bool is_command = true;
       for (const absl::string_view each :
            absl::StrSplit(part, absl::ByAnyChar(" \t"), absl::SkipEmpty())) {
@@ -313,6 +314,18 @@ class ShellLine {
   }
 
  private:
+  // The commands in $(...) run in another shell, so they cannot change or end this one.
+  static std::string WithoutSubstitutions(const std::string& bare) {
+    std::string outer;
+    int depth = 0;
+    for (size_t i = 0; i < bare.size(); ++i) {
+      if (bare[i] == '(' && (depth > 0 || (i > 0 && bare[i - 1] == '$'))) ++depth;
+      if (depth == 0) outer += bare[i];
+      if (bare[i] == ')' && depth > 0) --depth;
+    }
+    return outer;
+  }
+
   std::string text_;
   std::string bare_;  // without what is quoted
   std::vector<std::string> commands_;
@@ -395,7 +408,10 @@ absl::StatusOr<Variables> ParseClientFile(std::string_view text, const std::stri
       continue;
     }
     if (line.MayAssign()) return OnlyForShell(each);
-    if (each.assigns && IsName(each.name)) continue;  // systemd takes all of its value as text
+    // systemd takes all of such a value as text.
+    if (each.assigns && IsName(each.name) &&
+        !(absl::StrContains(each.text, ';') && line.LoadsCode()))
+      continue;
     if (!variables.empty() && line.LoadsCode()) return OnlyForShell(each);
     is_certain &= line.IsSelfContained();
     depth = std::max(0, depth + DepthChange(line, lines));

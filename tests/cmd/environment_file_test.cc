@@ -118,6 +118,8 @@ TEST(ClientFile, HarmlessLinesAreAccepted) {
         "ETCDCTL_A=a\nexport B \\\n ETCDCTL_A", "ETCDCTL_A=a; B=1\nexport ETCDCTL_A;",
         "export ETCDCTL_A=a\necho \"ETCDCTL_A is set; return\"", "for the tests\nETCDCTL_A=a",
         "export ETCDCTL_A=a\nsource <(etcdctl completion bash)", "B=(\nETCDCTL_A=a",
+        "export ETCDCTL_A=a\nexport OS=$(. /etc/os-release && echo $ID)",
+        "export B=$(command -v vi || exit)\nexport ETCDCTL_A=a",
         "ETCDCTL_A=a\nB=the old cluster (source of the data)",
         "ETCDCTL_A=a\n[ -t 0 ] || return\nexport ETCDCTL_A", "; it's\nexport ETCDCTL_A=a\r\n",
         "B=$(c -- \"$(d \"${E:-$0}\")\"; f)\nfunction g {\n h\n}\nexport ETCDCTL_A=a"}) {

@@ -54,6 +54,8 @@ class NetworkTest(ProxyTest):
         file.write_text("name: a\nexperimental-initial-corrupt-check: true\n"
                         "experimental-watch-progress-notify-interval: 5s\n", "utf-8")
         self.assertEqual(utl("du", "--config-file", str(file)).returncode, 0)
+        file.write_text("name: a\ndata-dir: d\ncomment: c\nowner: o\n", "utf-8")
+        self.assertEqual(utl("du", "--config-file", str(file)).returncode, 0)
 
     def test_wildcards_take_both_families_despite_bindv6only(self):
         setting = pathlib.Path("/proc/sys/net/ipv6/bindv6only")

@@ -115,9 +115,7 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
                      "No effect; accepted for compatibility with etcdutl");
   restore.callback([&] {
     run = WithOneFile(flags, "restore", [&](const std::string& path) {
-      flags.restore.is_list_from_settings = TakesListFromSettings(restore);
-      ETCDD_RETURN_IF_ERROR(ApplySettings(restore));
-      flags.restore.is_for_service = HasSettings(restore);
+      ETCDD_RETURN_IF_ERROR(ApplyRestoreSettings(restore, flags.restore));
       flags.restore.path = path;
       return SnapshotRestore(flags.restore);
     });

@@ -30,6 +30,7 @@
 #include "server/base/disk/files.h"
 #include "server/base/file_system.h"
 #include "server/base/status_macros.h"
+#include "server/datadir/missing_mount.h"
 
 namespace etcdd::utl {
 namespace {
@@ -173,8 +174,8 @@ bool IsFlag(const std::string& name) {
   return cmd::FindFlag(name) != nullptr || cmd::FindOldFlag(name) != nullptr;
 }
 
-// Whether most of these flags' names are a member's. Other programs, such as Patroni and Calico,
-// also have a name and TLS files.
+// Whether most of these flags' names are a member's, or one is its data directory. Other programs,
+// such as Patroni and Calico, also have a name and TLS files.
 bool AreOfMember(const std::vector<std::string>& names) {
   int lead = 0;
   for (const std::string& name : names) {
@@ -182,7 +183,7 @@ bool AreOfMember(const std::vector<std::string>& names) {
     if (name == "cert-file" || name == "key-file" || name == "trusted-ca-file") continue;
     lead += IsFlag(name) || name.ends_with("-transport-security") ? 1 : -1;
   }
-  return lead > 0;
+  return lead > 0 || std::ranges::count(names, "data-dir") > 0;
 }
 
 std::vector<std::string> FlagNamesIn(const std::map<std::string, std::string>& variables) {
@@ -363,6 +364,17 @@ absl::Status ApplySettings(CLI::App& command, server::BackupConfig* archive) {
     option->add_result(value)->run_callback();
   }
   return absl::OkStatus();
+}
+
+absl::Status ApplyRestoreSettings(CLI::App& command, RestoreFlags& member, bool writes_file,
+                                  server::BackupConfig* archive) {
+  member.is_list_from_settings = TakesListFromSettings(command);
+  member.is_for_service = HasSettings(command);
+  const bool is_in_place = member.is_for_service && command.count("--data-dir") == 0;
+  ETCDD_RETURN_IF_ERROR(ApplySettings(command, archive));
+  if (!is_in_place || writes_file) return absl::OkStatus();
+  return server::CheckDisksAreMounted(*base::NewPosixFileSystem(),
+                                      server::DataDir(member.DataDirOrDefault(), member.wal_dir));
 }
 
 }  // namespace etcdd::utl

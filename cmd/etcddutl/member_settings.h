@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/etcddutl/commands.h"
 #include "server/config/config.h"
 
 namespace etcdd::utl {
@@ -22,6 +23,11 @@ void AddSettingsFlags(CLI::App& command);
 // given. Puts the variables for S3 into this process's environment, so no other thread may run.
 // `archive` gets the member's own archive, even if a flag names another.
 absl::Status ApplySettings(CLI::App& command, server::BackupConfig* archive = nullptr);
+
+// The same for a command that restores into `member`, unless it `writes_file`. Refuses a data
+// directory of the settings whose disk is not mounted: that disk would hide the data later.
+absl::Status ApplyRestoreSettings(CLI::App& command, RestoreFlags& member, bool writes_file = false,
+                                  server::BackupConfig* archive = nullptr);
 
 // For a command whose argument `name`, such as DATA-DIR, is a member's data directory. It adds the
 // two flags, which can then stand for that argument. Call ApplySettings when the command runs.

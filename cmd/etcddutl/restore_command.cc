@@ -26,7 +26,6 @@
 #include "mvcc/store/record_facts.h"
 #include "server/backup/backup_file.h"
 #include "server/base/status_macros.h"
-#include "server/datadir/missing_mount.h"
 
 namespace etcdd::utl {
 namespace {
@@ -119,15 +118,8 @@ std::string ArchiveUrlOf(const std::string& source) {
 absl::Status RunRestore(CLI::App& command, BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
   RestoreFlags& member = flags.member;
-  member.is_list_from_settings = TakesListFromSettings(command);
-  member.is_for_service = HasSettings(command);
-  const bool is_in_place = member.is_for_service && command.count("--data-dir") == 0;
-  ETCDD_RETURN_IF_ERROR(ApplySettings(command, &flags.own_archive));
-  if (is_in_place && flags.to_file.empty()) {
-    // The disk would hide the restored data later.
-    ETCDD_RETURN_IF_ERROR(server::CheckDisksAreMounted(
-        *ThisMachine().fs, server::DataDir(member.DataDirOrDefault(), member.wal_dir)));
-  }
+  ETCDD_RETURN_IF_ERROR(
+      ApplyRestoreSettings(command, member, !flags.to_file.empty(), &flags.own_archive));
   if (member.path.empty()) {
     return absl::FailedPreconditionError(
         "BACKUP is required: give a snapshot file, an archive's URL, or an --env-file or "

@@ -80,9 +80,10 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
     AddSettingsFlags(command);
     AddArchiveFlags(command, flags->archive);
     const auto with_settings = [flags, work, &form, &command] {
-      flags->member.is_list_from_settings = TakesListFromSettings(command);
-      ETCDD_RETURN_IF_ERROR(ApplySettings(command, &flags->own_archive));
-      flags->member.is_for_service = HasSettings(command);
+      ETCDD_RETURN_IF_ERROR(command.get_name() == "restore"
+                                ? ApplyRestoreSettings(command, flags->member,
+                                                       !flags->to_file.empty(), &flags->own_archive)
+                                : ApplySettings(command, &flags->own_archive));
       if (!flags->archive.url.empty()) return work(*flags, form);
       return absl::FailedPreconditionError(
           "URL is required: give it, or an --env-file or --config-file that sets the backup URL");

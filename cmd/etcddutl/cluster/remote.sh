@@ -3,7 +3,7 @@
 # session.sh from ssh, and then one request at a time.
 
 PATH=$PATH:/usr/local/bin
-export LC_ALL=C
+export LC_ALL=C TZ=UTC0
 settings=/etc/default/etcdd
 # Secrets stay below /etc/etcdd. Packages and snapshots may be too large for that file system.
 folder=/etc/etcdd/.staged
@@ -72,7 +72,9 @@ probe() {
   exec 2>/dev/null
   systemctl cat etcdd >/dev/null &&
     echo "version $("$(path_of etcdd)" --version | sed -n 's/^etcdd Version: //p')"
-  case $(systemctl is-enabled etcdd) in disabled | masked* | *-runtime) echo disabled ;; esac
+  case $(systemctl is-enabled etcdd) in
+    disabled | linked | indirect | masked* | *-runtime) echo disabled ;;
+  esac
   # After a power cut, only dpkg-query knows the last state.
   # shellcheck disable=SC2016
   case $(dpkg-query --show --showformat '${Status}' etcdd) in
@@ -166,10 +168,11 @@ retire() {
   rm -rf /etc/etcdd/*
   rm -f $settings
   rm -rf /etc/etcdd
+  sync /etc "${settings%/*}" # such a machine is often switched off next
 }
 
 # It must stay stopped even if the machine reboots, or if another unit wants it. A full disk must
-# not prevent the stop. Both `disable` and `enable` reload the units.
+# not prevent the stop. `systemctl disable` would also delete aliases, and a unit that is a link.
 stop_member() {
   mkdir -p "${start_guard%/*}" || true
   cat >$start_guard <<END || true
@@ -177,8 +180,10 @@ stop_member() {
 [Unit]
 AssertPathIsSymbolicLink=$units/multi-user.target.wants/etcdd.service
 END
-  sync $start_guard || true
-  systemctl disable --now etcdd
+  rm -f $units/*.wants/etcdd.service
+  sync $start_guard $units/*.wants || true
+  systemctl daemon-reload || true
+  systemctl stop etcdd
 }
 
 enable_member() {

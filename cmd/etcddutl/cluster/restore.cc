@@ -142,8 +142,8 @@ class Restorer {
         if (options_.is_dry_run) return absl::OkStatus();
         if (!options_.yes) continue;  // the answer has taken time
       }
-      ETCDD_RETURN_IF_ERROR(Take(step));
       if (step.EndsRun()) return Finish(step);
+      ETCDD_RETURN_IF_ERROR(Take(step));
     }
   }
 
@@ -215,6 +215,9 @@ class Restorer {
     if (!options_.is_dry_run) return absl::OkStatus();
     if (plan.back().action == kRefuse) return absl::FailedPreconditionError(plan.back().text);
     Say("Dry run: nothing was changed");
+    if (plan.back().action == kBuild && !run_.taken.contains(kBuild)) {
+      Say("The backup was not tried, because the steps above must come first");
+    }
     return absl::OkStatus();
   }
 
@@ -460,12 +463,22 @@ class Restorer {
 
   absl::Status Finish(const RestoreStep& step) {
     has_ended_ = true;
+    // A lost answer may hide that the records are gone, and a repeated command then restores anew.
+    if (const absl::Status ended = Take(step); !ended.ok()) {
+      return absl::Status(
+          ended.code(),
+          absl::StrCat(ended.message(),
+                       "\nThe restore has taken effect, and only its last step has failed. Run "
+                       "`etcddutl cluster status`. Repeat the restore only if that reports an "
+                       "unfinished one: otherwise it would discard the writes since"));
+    }
     const std::string state = ForTerminal(step.choice.state);
     if (step.action == kFinishAsIs) {
       return absl::FailedPreconditionError(
           "the interrupted restore has ended, but some members do not serve its data. All keep the "
           "data that they have, since clients may have written to it. To go on with that, run "
-          "`etcddutl cluster apply`. To discard those writes and restore once more, repeat the "
+          "`etcddutl cluster apply`, and replace each member that still has the old data "
+          "(docs/membership.md). To discard those writes and restore once more, repeat the "
           "command");
     }
     if (step.action == kFinishStale) {

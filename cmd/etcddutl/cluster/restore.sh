@@ -59,7 +59,7 @@ enter_phase() {
 with_wal_files() {
   from=$1
   shift
-  for each in "$from"/*.wal "$from"/*.wal.broken "$from"/*.kept "$from"/*.tmp; do
+  for each in "$from"/*.wal "$from"/*.wal.broken "$from"/*.kept; do
     [ ! -f "$each" ] || set -- "$@" "$each"
   done
   "$@"
@@ -109,7 +109,8 @@ find_reserves() {
   fi
   if [ -d "$wal" ] && ! is_same_disk "$wal" "$home"; then
     # The old WAL is kept with the old data.
-    disk_reserve=$((disk_reserve + $(du -cm "$wal"/*.wal* 2>/dev/null | tail -n 1 | cut -f 1)))
+    kept=$(with_wal_files "$wal" du -cm /dev/null 2>/dev/null | tail -n 1 | cut -f 1)
+    disk_reserve=$((disk_reserve + kept))
   fi
 }
 
@@ -165,7 +166,7 @@ make_stage() {
 # As a member does at its start; see missing_mount.cc. The disk would hide the restored data later.
 check_disks_are_mounted() {
   points=$({
-    findmnt --fstab --noheadings --list --output TARGET
+    findmnt --fstab --noheadings --list --output TARGET || true # it fails without entries
     sed -n 's/^ *Where *= *//p' "${units:?}"/*.mount
   } 2>/dev/null) || true
   while read -r point; do
@@ -264,8 +265,10 @@ drop_login_variables() {
   for each; do
     case $each in -*) ;; *://*) return 0 ;; esac
   done
-  { systemctl show-environment || true; cat "$units"/etcdd.service.d/*.conf; } 2>/dev/null |
-    grep -qiE '^[^#;]*(_proxy=|AWS_|EnvironmentFile=)' && return
+  {
+    systemctl show-environment || true
+    systemctl show --property Environment,EnvironmentFiles etcdd | grep -v "Files=$settings "
+  } 2>/dev/null | grep -qiE '_proxy=|AWS_|^EnvironmentFiles=.' && return
   for each in $(env | sed -nE 's/^(AWS_\w*|\w*_proxy|\w*_PROXY)=.*/\1/p'); do unset "$each"; done
   HOME=~etcdd
 }
@@ -373,8 +376,13 @@ move_files() {
     mv -f -t "$target" -- "$@"
     sync "$target"
   else
-    cp -p --remove-destination -t "$target" -- "$@"
-    for file; do sync "$target/${file##*/}"; done
+    # Only a whole copy gets the name, because the way back replaces the original with it.
+    part=$target/.restore-trial
+    for file; do
+      cp -p --remove-destination -- "$file" "$part" || { rm -f -- "$part" && return 1; }
+      sync "$part"
+      mv -f -- "$part" "$target/${file##*/}"
+    done
     sync "$target"
     rm -f -- "$@"
   fi
@@ -402,7 +410,10 @@ move_tree() (
 )
 
 # move_wal FROM TO
-move_wal() { with_wal_files "$1" move_files "$2"; }
+move_wal() {
+  rm -f -- "$1"/[01].tmp # spare files without entries
+  with_wal_files "$1" move_files "$2"
+}
 
 move_out() {
   move_wal "$wal" "$1/wal"
@@ -431,8 +442,8 @@ check_data_may_move() {
   process=$(systemctl show --value --property MainPID etcdd)
   [ "${process:-0}" = 0 ] || refuse "its member runs, so its data stays in place. Stop it first"
   # Someone may have started it without systemd.
-  grep -lsx etcdd /proc/[0-9]*/comm | while read -r each; do
-    [ -z "$(find -L "${each%/*}/fd" -maxdepth 1 -samefile "$member/etcdd.lock" 2>/dev/null)" ] ||
+  find /proc/[0-9]*/fd -maxdepth 1 -lname '*/etcdd.lock' 2>/dev/null | while read -r each; do
+    [ -z "$(find -L "$each" -samefile "$member/etcdd.lock" 2>/dev/null)" ] ||
       refuse "another process uses $data: stop the member first"
   done
   case $phase in emptying | filling)

@@ -209,6 +209,7 @@ check_ports_are_free() {
 
 # Prints nothing unless the backup goes to a directory.
 backup_directory() {
+  case $(setting ETCD_BACKUP_READ_ONLY) in 1 | [tT] | true | True | TRUE) return 0 ;; esac
   url=$(setting ETCD_BACKUP_URL)
   case $url in
     file:///home/* | file:///root/* | file:///tmp/* | file:///var/tmp/* | file:///usr/* | \
@@ -319,7 +320,7 @@ install_tarball() {
 # configuration has confnew. After a rollback, dpkg's record has the wrong version, so --reinstall
 # is needed.
 install_debian_package() (
-  export ETCDD_DO_NOT_START=yes DEBIAN_FRONTEND=noninteractive LC_ALL=C
+  export ETCDD_DO_NOT_START=yes NEEDRESTART_SUSPEND=1 DEBIAN_FRONTEND=noninteractive LC_ALL=C
   file=$(realpath -- "$package")
   set -- apt-get install --yes --reinstall --allow-downgrades --no-remove \
     -o Dpkg::Options::=--force-confold,confdef "$file"
@@ -333,7 +334,12 @@ install_debian_package() (
       dpkg --force-confold,confdef --configure -a || true
       "$@"
       ;;
-    *) exit "$code" ;;
+    *)
+      # The last lines, which `etcddutl cluster` would quote, do not have dpkg's cause.
+      cause=$(printf '%s\n' "$output" | grep -m 1 -A 1 '^dpkg: .*error' | paste -s -d ' ')
+      [ -z "$cause" ] || fail "$cause"
+      exit "$code"
+      ;;
   esac
 )
 
@@ -354,6 +360,12 @@ check_kind_of_package() {
     *)
       ! grep -qs ^ExecStart=/usr/local/ $units/etcdd.service ||
         fail "this machine has etcdd from a tarball. Give a tarball, not a package."
+      runs=$(systemctl show --property ExecStart etcdd | grep -oE '[^ =]*/bin/etcdd ' | head -n 1)
+      case $runs in '' | '/usr/bin/etcdd ' | '/bin/etcdd ') ;; *)
+        fail "the service runs ${runs% }, and the package installs /usr/bin/etcdd." \
+          "Remove the unit or drop-in that says so; \`systemctl cat etcdd\` shows it."
+        ;;
+      esac
       # apt says what is wrong with a file that is no package.
       given=$(dpkg-deb --field -- "$package" Package 2>/dev/null) || return 0
       [ "$given" = etcdd ] || fail "this is the package $given. Give the package etcdd."
@@ -369,6 +381,12 @@ keep_program() {
   cp -p -- "$program" "$program.new"
   sync "$program.new"
   mv -f "$program.new" "$program.earlier"
+}
+
+# `systemctl disable` would also delete aliases, and a unit that is a link.
+disable_member() {
+  rm -f $units/*.wants/etcdd.service
+  systemctl daemon-reload
 }
 
 enable_member() {
@@ -470,7 +488,7 @@ roll_back() {
   if [ "$state" = inactive ] || [ "$state" = failed ]; then
     systemctl stop etcdd
     switch_to earlier
-    [ "$at_boot" != disabled ] || systemctl disable etcdd
+    case $at_boot in disabled | linked | indirect) disable_member ;; esac
     fail "$cause. It has its earlier files again, and stays stopped. Find the cause with" \
       "\`journalctl -u etcdd\`, correct it, and repeat the command.$quoted"
   fi
@@ -548,7 +566,9 @@ if $had_service; then
   keep_program etcdd
   keep_program etcddutl
   # The new program must check the folder, because only it knows a new setting.
+  trap 'switch_to earlier; clean_up' EXIT # it may fail after its first program
   install_package
+  trap clean_up EXIT
   # A package takes long enough for another voter to fail meanwhile.
   if ! verify_folder || ! ([ -z "$package" ] || check_quorum_stays); then
     switch_to earlier
@@ -577,7 +597,8 @@ if [ "$state" = failed ] && [ -e $start_guard ]; then state=inactive; fi
 at_boot=$(systemctl is-enabled etcdd) || true
 was_serving=false
 if [ "${ETCDD_START-}" = no ] && [ "$(member_process)" = 0 ]; then
-  systemctl disable --now etcdd # the package has enabled it
+  disable_member # the package has enabled it
+  systemctl stop etcdd
 elif [ ! -e $started ] || ! $had_service; then
   [ ! -d /var/lib/etcdd/member ] ||
     echo "Note: /var/lib/etcdd has data. If $name does not join, see: systemctl status etcdd"

@@ -202,9 +202,9 @@ std::string ValuesForScript(const std::string& of_folder, const std::string& pre
        {std::pair(kMemberSettings, &of_folder), std::pair(kInstalledCopy, &installed),
         std::pair(kStartedCopy, &started)}) {
     Variables variables = InstalledVariables(*text);
-    for (const char* name :
-         {"ETCD_NAME", "ETCD_LISTEN_CLIENT_URLS", "ETCD_LISTEN_PEER_URLS", kMetricsUrls,
-          "ETCD_BACKUP_URL", "ETCD_BACKUP_KEY_FILE", "AWS_SHARED_CREDENTIALS_FILE"}) {
+    for (const char* name : {"ETCD_NAME", "ETCD_LISTEN_CLIENT_URLS", "ETCD_LISTEN_PEER_URLS",
+                             kMetricsUrls, "ETCD_BACKUP_URL", "ETCD_BACKUP_KEY_FILE",
+                             "ETCD_BACKUP_READ_ONLY", "AWS_SHARED_CREDENTIALS_FILE"}) {
       absl::StrAppend(&lines, file, " ", name, " ",
                       absl::StrReplaceAll(variables[name], {{"\n", " "}}), "\n");
     }

@@ -262,6 +262,8 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do("echo ETCD_BACKUP_READ_ONLY=true >>cluster/m1/etcdd.env && "
                 "echo ETCD_BACKUP_RESTORE_IF_EMPTY=true >>cluster/m1/etcdd.env")
         desk.do(APPLY + " --allow-downtime --timeout 30s && etcddutl cluster status")
+        desk.do("sed -i s,/backups/etcd,/backups/not/writable, cluster/m1/etcdd.env")
+        desk.do(APPLY + " --allow-downtime --timeout 30s")
 
     def test_the_checks_have_the_groups_of_the_service(self):
         self.mount_share()
@@ -305,7 +307,7 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk, _ = self.create(1)
         m2 = self.machine("m2")
         install = APPLY + " --allow-downtime --package etcdd.deb"
-        self.wrap_program(m2, "systemctl", '[ "$1" != disable ] || [ -e /run/etcdd.log ] || exit')
+        self.wrap_program(m2, "systemctl", '[ "$1" != stop ] || [ -e /run/etcdd.log ] || exit')
         self.wrap_program(m2, "apt-get",
                           "[ -e /run/repaired ] || { echo E: dpkg was interrupted; exit 100; }")
         m2.write("/usr/local/bin/dpkg", "#!/bin/sh\n", 0o755)
@@ -367,7 +369,7 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do("etcddutl init add m2=10.0.0.2")
         self.fails(APPLY + " --package etcdd.deb", "add --allow-downtime")
         # The settings of m1 have never listed m2. The first run ends between its two steps.
-        self.wrap_program(m2, "systemctl", '[ "$1" != disable ] || [ -e /run/works ] || exit')
+        self.wrap_program(m2, "systemctl", '[ "$1" != stop ] || [ -e /run/works ] || exit')
         desk.do("etcddutl init remove m2")
         self.fails(APPLY, "Remove m2 from the cluster", "Error: m2")
         self.fails("etcddutl cluster status", "still has the secrets")
@@ -429,7 +431,12 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         upgrade = APPLY + " --allow-downtime --package etcdd.tar.gz"
         desk.do(f"cp /bin/false etcdd/etcdd && echo >>etcdd/etcddutl && {pack}")
         programs = m1.do("sha256sum /usr/local/bin/etcdd*")
-        self.wrap_program(m1, "sync", 'echo "$@" >>/run/synced')
+        self.wrap_program(m1, "sync", 'echo "$@" >>/run/synced; [ ! -e /run/full ] || '
+                                      '[ "$1" != /usr/local/bin/etcddutl.new ] || exit 1')
+        m1.do("touch /run/full")
+        self.fails(upgrade)
+        m1.do("rm /run/full")
+        self.assertEqual(m1.do("sha256sum /usr/local/bin/etcdd*"), programs)
         self.fails(upgrade, "It runs with its earlier files again")
         self.assertIn("/etc/systemd/system/etcdd.service.new", m1.do("cat /run/synced"))
         self.assertEqual(m1.do("sha256sum /usr/local/bin/etcdd*"), programs)

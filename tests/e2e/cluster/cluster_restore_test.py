@@ -90,6 +90,13 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
             m1.do("rm /run/fails")
             self.desk.do(ABORT)
             self.assert_all_have("later")
+        self.wrap_program(m1, "cp", 'case $* in *.wal\ *) [ ! -e /run/cuts ] || '
+                                    '{ (ulimit -f 1 && /bin/cp "$@"); exit 1; } ;; esac')
+        m1.do("touch /run/cuts")  # as on a full disk
+        self.fails(RESTORE + " s.db", "The restore has not ended")
+        m1.do("rm /run/cuts")
+        self.desk.do(ABORT)
+        self.assert_all_have("later")
         m1.write("/run/fails", "*member/snap/etcdd.db -- *")
         self.fails(RESTORE + " s.db", "The restore has not ended")
         m1.do("rm /run/fails")
@@ -240,7 +247,7 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.members[1] = self.replace(m2)
         restore = RESTORE + " s.db --package etcdd.deb --dir old"
         self.fails(restore, "ca.crt of m1, so it may be an older copy")
-        self.assertIn("Install m2", desk.do(restore + " --overwrite --dry-run"))
+        self.assertRegex(desk.do(restore + " --overwrite --dry-run"), "(?s)Install m2.*not tried")
 
     def test_the_build_sees_the_machine_as_the_member_does(self):
         self.mount_share()
@@ -256,8 +263,18 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         m1.do("cd /var/lib/etcdd && test ! -e member.new && test ! -e member/snap/etcdd.revisions")
         m1.do("systemctl stop etcdd && rm -r /var/lib/etcdd/member*")
         self.fails(RESTORE, "is not mounted")
-        self.assertIn("is not mounted",
-                      m1.run("etcddutl restore --env-file /etc/default/etcdd --dry-run")[1])
+        m1.write("/etc/fstab", "# none\n")
+        m1.write("/etc/systemd/system/var-lib-etcdd.mount", "[Mount]\nWhere=/var/lib/etcdd\n")
+        self.fails(RESTORE, "is not mounted")
+        for command in "restore --dry-run", "backup restore", "snapshot restore s.db":
+            self.assertIn("is not mounted",
+                          m1.run(f"etcddutl {command} --env-file /etc/default/etcdd")[1])
+
+    def test_a_failed_last_step_does_not_advise_a_second_restore(self):
+        desk, m1 = self.create(1)
+        desk.do(SAVE)
+        self.wrap_program(m1, "rm", 'case $* in */.restore) /bin/rm "$@"; exit 1 ;; esac')
+        self.assertNotIn("repeat the same", self.fails(RESTORE + " s.db", "has taken effect"))
 
     def test_a_new_machine_gets_the_disk_of_an_interrupted_restore(self):
         desk, m1, m2 = self.create(2)
@@ -351,7 +368,7 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.use_real_ssh(m1)
         self.wrap_program(m1, "systemctl", HOLDS)
         restore = RESTORE + " s.db --timeout 40s"
-        first, log = self.start_until_held(restore, m1, "disable")
+        first, log = self.start_until_held(restore, m1, "stop")
         # A holder that waits for a slow step keeps its lock for longer than it may be silent.
         self.fails(APPLY + " --timeout 12s", "another `etcddutl cluster` holds m1")
         # sshd gets no packet of this connection any more, and no sign of its end.
@@ -359,7 +376,7 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
                 "ip route replace 10.0.0.0/24 dev eth0 src 10.0.0.101 && "
                 "ip rule add from 10.0.0.100 blackhole")
         os.kill(first, signal.SIGSTOP)
-        m1.do("rm /run/hold-disable")
+        m1.do("rm /run/hold-stop")
         self.assertIn("Finish the interrupted restore", desk.do(restore))
         desk.do("etcdctl put greeting restored")
         before = self.processes()

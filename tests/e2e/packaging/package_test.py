@@ -117,11 +117,19 @@ class PackageTest(case.ClusterTest):
         self.on_machine("install /bin/false /usr/local/bin/etcddutl")  # as from an earlier tarball
         self.on_machine(script + "run_tool --help")
 
-        self.on_machine(script + "stop_member")
+        self.on_machine("ln -s /lib/systemd/system/etcdd.service /etc/systemd/system/own.service")
+        self.on_machine(script + "stop_member; test -L /etc/systemd/system/own.service")
         self.on_machine("systemd-run --wait -p Wants=etcdd.service -p After=etcdd.service true")
         self.assertEqual(self.main_pid(), "0")
         self.on_machine("systemctl enable --now etcdd")
         self.assertNotEqual(self.main_pid(), "0")
+
+        unit = "/usr/local/lib/systemd/system/etcdd.service"  # as from `make install`
+        self.on_machine(f"install -D /lib/systemd/system/etcdd.service {unit} && "
+                        f"sed -i s,/usr/bin/,/usr/local/bin/, {unit} && systemctl daemon-reload")
+        self.assertIn("the service runs /usr/local/bin/etcdd",
+                      self.on_machine(f"! {install} /packages/etcdd.deb 2>&1"))
+        self.on_machine(f"rm {unit}")
 
         # A member whose stop has failed.
         self.on_machine("mkdir -p /run/systemd/system/etcdd.service.d && cd $_ && "

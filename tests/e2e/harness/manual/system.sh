@@ -53,6 +53,8 @@ case $* in
   "systemctl show "*" InvocationID $last") cat "/run/$last.pid" ;;
   "systemctl show "*" SubState $last") find_state && echo $substate ;;
   "systemctl show "*" StatusText $last") ;;
+  "systemctl show "*" Environment,EnvironmentFiles $last") ;;
+  "systemctl show "*" ExecStart $last") ;; # the packages of tests install another path
   "systemctl show "*" User,Group,SupplementaryGroups $last")
     grep -hs ^SupplementaryGroups= "/etc/systemd/system/$last.service.d/"*.conf || true
     ;;

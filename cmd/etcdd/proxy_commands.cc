@@ -53,8 +53,7 @@ CommandFlags GrpcProxyFlags(GrpcProxyLine& to) {
       {"data-dir", &to.data_dir, "default.proxy", "directory for the --auto-tls certificate"},
       {"debug", &to.debug, "false", "enable debug logging"},
       {"dial-keepalive-time", &to.ping_after, "0s",
-       "idle time after which the proxy sends a keepalive ping to a member; at least 10s; 0: "
-       "never"},
+       "idle time after which the proxy sends a keepalive ping to a member; 0: never"},
       {"dial-keepalive-timeout", &to.ping_wait_max, "20s",
        "timeout for a member's reply to a keepalive ping"},
       {"discovery-srv", &to.srv.domain, "", "DNS domain whose SRV records list the members"},

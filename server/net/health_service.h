@@ -24,6 +24,9 @@ class HealthService final : public rpc::Dispatcher {
   void SetServing(bool serving);
 
   MethodKind Classify(std::string_view method) const override;
+  Connections connections() const override {
+    return next_ != nullptr ? next_->connections() : Connections::kServe;
+  }
   void Dispatch(std::shared_ptr<rpc::Call> call) override;
   void Dispatch(std::shared_ptr<rpc::Stream> stream) override;
 

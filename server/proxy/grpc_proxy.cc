@@ -75,7 +75,7 @@ class GrpcProxy::PassedStream final : private AnswerHandler,
   void Begin(Upstream* upstream) {
     RequestStart start{std::string(stream_->method()), MetadataOf(*stream_), stream_->deadline()};
     request_ = upstream->Start(std::move(start), IsRepeatable(stream_->method()), this);
-    if (IsOfGoClient(*stream_)) {
+    if (IsOfGoClient(*stream_) && base::IsRepeatedByGoClient(stream_->method())) {
       request_->IfWaitingAfter(kGoStreamWaitMax, [this] { OnEnd({base::RetryElsewhere()}); });
     }
     auto self = shared_from_this();

@@ -38,6 +38,11 @@ class GrpcProxy final : public rpc::Dispatcher {
             GrpcProxyOptions options);
 
   MethodKind Classify(std::string_view method) const override;
+  // A client that takes its connections in turn would reopen each stream at a proxy without
+  // members.
+  Connections connections() const override {
+    return upstream_->connected().empty() ? Connections::kDelay : Connections::kServe;
+  }
   void Dispatch(std::shared_ptr<rpc::Call> call) override;
   void Dispatch(std::shared_ptr<rpc::Stream> stream) override;
 

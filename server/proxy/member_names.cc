@@ -121,6 +121,9 @@ void MemberNames::List(std::shared_ptr<rpc::Call> call) {
   request.set_serializable(true);
   Ask("/etcdserverpb.KV/Range", request.SerializeAsString(),
       [call, answer](const absl::Status& status, const std::string& reply) {
+        // A client that was told only this proxy would forget the others.
+        if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status))
+          return call->Finish(status, {});
         etcdserverpb::RangeResponse registered;
         etcdserverpb::MemberListResponse response;
         if (status.ok() && registered.ParseFromString(reply)) {

@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -35,8 +34,6 @@ namespace {
 
 // Running requests get so long at the end.
 constexpr absl::Duration kDrainMax = absl::Seconds(5);
-// As in gRPC for Go. A member closes a connection that pings too often.
-constexpr absl::Duration kPingAfterMin = absl::Seconds(10);
 
 absl::Status CheckCommand(const GrpcProxyCommand& command) {
   if (!command.resolver_prefix.empty() && command.resolver_seconds < 1) {
@@ -174,9 +171,7 @@ Upstream::Options UpstreamOptions(const GrpcProxyCommand& command,
   if (command.received_bytes_max > 0) {
     options.link.message_bytes_max = static_cast<size_t>(command.received_bytes_max);
   }
-  if (command.ping_after > absl::ZeroDuration()) {
-    options.link.ping_after = std::max(command.ping_after, kPingAfterMin);
-  }
+  if (command.ping_after > absl::ZeroDuration()) options.link.ping_after = command.ping_after;
   options.link.ping_wait_max = command.ping_wait_max;
   options.link.ping_without_requests = command.ping_without_requests;
   return options;

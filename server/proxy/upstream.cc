@@ -96,6 +96,7 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
       }
       NoticeDeadHost((*stream)->fd());
       GrpcLink::Options options = upstream_->options_.link;
+      options.ping_after = std::max(options.ping_after, ping_after_min_);
       options.authority = target_.authority;
       options.tls = target_.tls;
       options.user_agent = "etcdd-proxy";
@@ -115,6 +116,11 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
 
   void OnLinkClosing(GrpcLink* link, const absl::Status& why, bool over) override {
     if (link == link_.get()) {
+      if (link->pinged_too_often()) {
+        ping_after_min_ = std::max(2 * ping_after_min_, kRefusedPingAfter);
+        ETCDD_LOG(kWarn, "a member refuses so many keepalive pings; raise --dial-keepalive-time",
+                  {{"endpoint", target_.authority}});
+      }
       former_.push_back(std::move(link_));
       const absl::Duration ready_since = std::exchange(ready_since_, absl::InfiniteDuration());
       if (why.ok() || upstream_->loop().now() - ready_since > kReconnectDelayMax) {
@@ -155,6 +161,7 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
   absl::Duration ready_since_ = absl::InfiniteDuration();  // infinite while link_ is not ready
   bool reported_ = false;                                  // that it cannot be reached
   net::Timer retry_timer_;
+  absl::Duration ping_after_min_;
 };
 
 // A request with one message in each direction, which owns itself and keeps its own deadline.

@@ -49,6 +49,8 @@ inline constexpr absl::Duration kReconnectDelayMax = absl::Seconds(1);
 // Before a request goes to a member that has had it already: doubled from the first to the last.
 inline constexpr absl::Duration kResendDelayMin = absl::Milliseconds(25);
 inline constexpr absl::Duration kResendDelayMax = absl::Milliseconds(500);
+// The least time between pings to a member that has refused them. By default it allows 5 s.
+inline constexpr absl::Duration kRefusedPingAfter = absl::Seconds(10);
 // How long one try of the Go client waits for a member. A stream has time to return to one that has
 // refused it, and then takes no connection for a second.
 inline constexpr absl::Duration kGoCallWaitMax = absl::Seconds(7);

@@ -52,7 +52,8 @@ void AuthorizedStream::Serve(Authorizer* authorizer, const Method* method,
   self->inner_->SetEvents(std::move(events));
   authorizer->Add(self);
   handler(self);
-  const auto need = authorizer->quorum_wait().Lacks(*self->inner_, *method);
+  const auto need = authorizer->quorum_wait().Lacks(*self->inner_, *method,
+                                                    authorizer->IsTokenAhead(*self->inner_));
   if (!need.has_value()) return self->AwaitLogin();
   self->Pause();
   authorizer->quorum_wait().Await(*self->inner_, *need, [self](absl::Status status) {

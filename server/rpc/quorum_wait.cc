@@ -62,11 +62,12 @@ bool QuorumWait::Has(Need need) const {
          server_->cluster().member(server_->identity().member_id) != nullptr;
 }
 
-std::optional<QuorumWait::Need> QuorumWait::Lacks(const CallContext& call,
-                                                  const Method& method) const {
+std::optional<QuorumWait::Need> QuorumWait::Lacks(const CallContext& call, const Method& method,
+                                                  bool is_token_ahead) const {
   // The proxy may have a member with newer data. If it has none, it returns as an ordinary client.
+  // A token may be from a login that this member cannot learn of, so it must not be called invalid.
   if (!serving_.follows_cluster() && call.admission().route->is_stream && !IsKeepAlive(method) &&
-      IsProxy(call)) {
+      (IsProxy(call) || is_token_ahead)) {
     return Need::kCluster;
   }
   switch (serving_.obstacle()) {
@@ -139,8 +140,8 @@ absl::Duration QuorumWait::WaitOfGoTry(const CallContext& call, absl::Duration n
   // Each try at a closed member needs a new connection, which takes a second.
   if (serving_.is_closed() || IsProxy(call)) return absl::ZeroDuration();
   if (call.admission().route->is_stream) return kGoStreamWait;
-  const size_t hash =
-      absl::HashOf(call.memory_owner(), call.method(), static_cast<const Call&>(call).request());
+  const size_t hash = absl::HashOf(call.memory_owner(), call.metadata(kProxiedConnectionKey),
+                                   call.method(), static_cast<const Call&>(call).request());
   // A shorter wait would last until the next review, and so perhaps beyond the deadline.
   return absl::Floor(pacer_.WaitOf(hash, call.deadline(), now), kReviewInterval);
 }

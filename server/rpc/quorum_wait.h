@@ -54,7 +54,8 @@ class QuorumWait {
 
   bool Has(Need need) const;
   // What a new request must wait for before its handler sees it.
-  std::optional<Need> Lacks(const CallContext& call, const Method& method) const;
+  std::optional<Need> Lacks(const CallContext& call, const Method& method,
+                            bool is_token_ahead = false) const;
   // Whether the member has no leader and has applied all that it can without one.
   bool HasAppliedOwnLog() const;
   // Calls `done` with OK once `need` is met, or with the error for the client. `done` may run

@@ -135,6 +135,7 @@ struct GrpcLink::Callbacks {
       Link(user_data)->NoteReady();
     }
     if (frame->hd.type == NGHTTP2_GOAWAY) {
+      Link(user_data)->pinged_too_often_ |= frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM;
       Link(user_data)->BeginClosing(absl::UnavailableError("the member closes the connection"));
     }
     if (frame->hd.stream_id != 0 && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {

@@ -103,6 +103,8 @@ class GrpcLink final : private IoHandler {
   void CloseWhenIdle();
   // True between OnLinkReady and OnLinkClosing.
   bool ready() const { return ready_ && !closing_; }
+  // Whether the server has ended the connection for that.
+  bool pinged_too_often() const { return pinged_too_often_; }
 
   // Begins a request and returns its id. `handler` must live until OnEnd or Cancel; it is not
   // called from within Open, but the owner's OnLinkClosing may be. Requires: ready().
@@ -156,6 +158,7 @@ class GrpcLink final : private IoHandler {
   bool closing_ = false;  // no new requests
   bool over_ = false;
   bool pinged_ = false;
+  bool pinged_too_often_ = false;
   bool hung_up_ = false;  // no further event will tell of the end of the input
   Hook read_hook_;
   Hook flush_hook_;

@@ -60,9 +60,9 @@ class MockMember(grpc.GenericRpcHandler):
 
 
 class ProxyOutageTest(ProxyTest):
-    def in_front_of(self, *members):
+    def in_front_of(self, *members, flags=()):
         """A client of a proxy that has connected to all of them."""
-        self.front = self.proxy(",".join(m.endpoint for m in members), "grpc-proxy")
+        self.front = self.proxy(",".join(m.endpoint for m in members), "grpc-proxy", *flags)
         self.await_connections(len(members))
         return self.enterContext(api.Client(self.front.address, timeout_seconds=SECONDS))
 
@@ -178,12 +178,13 @@ class ProxyOutageTest(ProxyTest):
                          "trying to send message larger than max",
                          self.in_front_of(self.mock()).put, b"k", bytes(1_700_000))
 
-    def test_a_short_keepalive_time_does_not_cost_the_connection(self):
+    def test_a_short_keepalive_time_is_raised_once_a_member_refuses_it(self):
         self.front = self.proxy(self.member().start().endpoint, "grpc-proxy",
                                 "--dial-keepalive-time=10ms")
         next(self.stream(self.enterContext(api.Client(self.front.address)).Watch, WATCH))
+        self.await_connections(2)
         time.sleep(1)
-        self.assertEqual(self.front.log_text().count('"connected to an endpoint"'), 1)
+        self.assertEqual(self.front.log_text().count("raise --dial-keepalive-time"), 1)
 
     # --- a member hangs
 
@@ -322,6 +323,12 @@ class ProxyOutageTest(ProxyTest):
         serving.error = SENT_AWAY
         self.assertGreater(next(self.stream(client.Watch, WATCH)).header.revision, 0)
 
+    def test_a_member_without_a_leader_does_not_judge_the_token_of_a_later_login(self):
+        alone, _ = self.without_quorum()
+        token = ("token", "a" * 16 + ".9999")
+        stream = self.stream(self.clients[alone].Watch, WATCH, (*GO_CLIENT, token))
+        self.assert_code(*SENT_AWAY, next, stream)
+
     def test_new_clients_leave_out_a_member_that_lags(self):
         m = self.member().start()
         ahead = self.mock(SENT_AWAY)
@@ -385,6 +392,28 @@ class ProxyOutageTest(ProxyTest):
         m.start()
         client.put(b"k", b"")
         self.assertTrue(next(stays).events)
+
+    def test_a_proxy_without_members_leaves_the_rotation_of_its_clients(self):
+        m = self.member().start()
+        client = self.in_front_of(m)
+        self.kill(m)
+        began = time.monotonic()
+        for _ in range(2):  # the second needs a new connection, which is delayed
+            self.assert_code(*SENT_AWAY, client.Put, b"", timeout=SECONDS, metadata=GO_CLIENT)
+        self.assertGreater(time.monotonic() - began, 0.9)
+
+    def test_a_list_of_the_go_client_waits_since_that_client_does_not_repeat_it(self):
+        m = self.member().start()
+        client = self.in_front_of(m)
+        self.kill(m)
+        stream = client.RangeStream(api.RangeRequest(key=b"k"), timeout=4, metadata=GO_CLIENT)
+        self.assert_code(grpc.StatusCode.DEADLINE_EXCEEDED, "", next, stream)
+
+    def test_a_proxy_without_members_does_not_call_itself_the_only_one(self):
+        m = self.member().start()
+        client = self.in_front_of(m, flags=("--resolver-prefix=proxies", "--resolver-ttl=60"))
+        self.kill(m)
+        self.assertRaises(grpc.RpcError, client.MemberList, b"", timeout=SECONDS)
 
     def test_the_tries_of_the_go_client_last_until_its_deadline(self):
         m = self.member().start()

@@ -335,6 +335,7 @@ TEST_F(UpstreamTest, ADeadlineEndsTheRequestAtTheMemberToo) {
 
 TEST_F(UpstreamTest, TheGoClientGetsNoErrorThatItRepeatsAtItsDeadline) {
   Connect({Start()});
+  Until([&] { return !upstream_->connected().empty(); });  // or it would be sent away
   std::optional<absl::Status> answer;
   upstream_->Ask({"/test.Echo/Hold",
                   {{"client-api-version", "3.7"}},

@@ -36,11 +36,11 @@ absl::Status CheckFits(uint64_t bytes, const server::MemoryAccounting& memory) {
       " beside its keys; send fewer operations at a time, or raise this member's memory limit"));
 }
 
-// The reply of a write is built twice: on trial, and after apply.
+// A nested reply takes about three times its length, because each level copies the one below.
 uint64_t ReplyBytesBeside(uint64_t bytes, const server::MemoryAccounting& memory) {
   if (bytes <= memory.budget().transient_bytes_min) return UINT64_MAX;
-  return std::max(server::Less(memory.SpareBytes(), bytes) / 2,
-                  memory.budget().transient_bytes_min);
+  return std::max(server::Less(memory.SpareBytes(), bytes) / 3,
+                  memory.budget().transient_bytes_min / 3);
 }
 
 }  // namespace

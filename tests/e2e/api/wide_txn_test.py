@@ -168,7 +168,7 @@ class WideTxnTest(case.ProcessesTest):
         client = self.client(self.member(f"--memory-limit-bytes={128 << 20}").start())
         client.put(GET["request_range"]["key"], bytes(200))
         for ops, remedy in (([{"request_txn": {}}] * 345_000, "send fewer operations"),
-                            ([GET] * 140_000, "ask for fewer keys")):
+                            ([GET] * 120_000, "ask for fewer keys")):
             request = txn([{"request_put": {"key": b"done"}}], ops).SerializeToString()
             self.assert_code(grpc.StatusCode.RESOURCE_EXHAUSTED, remedy, client.Txn, request,
                              timeout=120)

@@ -98,7 +98,7 @@ class UpgradesPageTest(reader.PageTest):
             machines[3].do(f"cmp /proc/{machines[3].servers()[0]}/exe {os.path.abspath(program)}")
             self.assertEqual(desk.do("etcdctl member list"), members)
             revision = json.loads(desk.do(f"etcdctl put {key} 1 -w json"))["header"]["revision"]
-            desk.insist("etcdctl --endpoints https://10.0.0.4:2379 get --consistency s "
+            desk.insist("ETCDCTL_ENDPOINTS=https://10.0.0.4:2379 etcdctl get --consistency s "
                         f"{key} | grep {key}")
             desk.insist("etcddutl backup list file:///mnt/backups/etcd -w json | "
                         f"grep -E '\"revision\": ?{revision}\\b'")

@@ -119,7 +119,7 @@ class PackageTest(case.ClusterTest):
 
         self.on_machine("ln -s /lib/systemd/system/etcdd.service /etc/systemd/system/own.service")
         self.on_machine(script + "stop_member; test -L /etc/systemd/system/own.service")
-        self.on_machine("systemd-run --wait -p Wants=etcdd.service -p After=etcdd.service true")
+        self.on_machine("systemd-run -p Wants=etcdd.service -p After=etcdd.service true")
         self.assertEqual(self.main_pid(), "0")
         self.on_machine("systemctl enable --now etcdd")
         self.assertNotEqual(self.main_pid(), "0")

@@ -100,7 +100,7 @@ TEST_F(MigrationPlanTest, TheWayBack) {
   EXPECT_TRUE(says("\n  etcdctl member remove a1\n"));
   EXPECT_TRUE(says("\n  etcdctl member add m2 --learner "));
   facts_.members[2].member.is_learner = true;
-  EXPECT_TRUE(says("Promote or remove the learner first")) << "two voters";
+  EXPECT_TRUE(says("Next: promote or remove the learner")) << "two voters";
   facts_.members.push_back(facts_.members[0]);
   EXPECT_TRUE(says("\n  etcdctl member add m2 --peer-urls=")) << "a second learner is refused";
   facts_.members[0].hash = 8;

@@ -250,9 +250,10 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
     // etcd has room for only one learner by default.
     const bool has_room = next.is_learner || CountVoters(cluster) == std::ssize(cluster.members);
     if (!has_room && CountVoters(cluster) < 3) {
-      return Stop(
-          "etcd takes no second learner, and a new voter would stop all writes until it runs. "
-          "Promote or remove the learner first");
+      return {.may_go_on = true,
+              .text = text +
+                      "promote or remove the learner. etcd takes no second one, and a new voter "
+                      "would stop all writes until it runs"};
     }
     absl::StrAppend(&text, "replace ", NameOf(next), stop, ":\n  etcdctl member remove ",
                     base::LogId(next.id), "\n  etcdctl member add ", next.name,

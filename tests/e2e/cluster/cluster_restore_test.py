@@ -90,7 +90,7 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
             m1.do("rm /run/fails")
             self.desk.do(ABORT)
             self.assert_all_have("later")
-        self.wrap_program(m1, "cp", 'case $* in *.wal\ *) [ ! -e /run/cuts ] || '
+        self.wrap_program(m1, "cp", 'case $* in *.wal" "*) [ ! -e /run/cuts ] || '
                                     '{ (ulimit -f 1 && /bin/cp "$@"); exit 1; } ;; esac')
         m1.do("touch /run/cuts")  # as on a full disk
         self.fails(RESTORE + " s.db", "The restore has not ended")

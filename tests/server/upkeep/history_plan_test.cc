@@ -79,7 +79,7 @@ TEST_F(HistoryPlanTest, ItLeavesLittleHistoryBesideMuchLiveData) {
 }
 
 TEST_F(HistoryPlanTest, HistoryGoesBesideLiveDataThatCompressesWell) {
-  usage_.all_bytes = 20 * 650'000;
+  usage_.all_bytes = uint64_t{20} * 650'000;
   Rewrite(400, 400);
   EXPECT_GT(Decide({{1, 650'000 + usage_.history.bytes, kQuota}}), 0);
 }

@@ -41,7 +41,13 @@ void EndpointSync::OnMembers(const std::string& reply) {
     if (member.name().empty() || member.islearner()) continue;
     for (const std::string& url : member.clienturls()) {
       auto target = net::ParseDialUrl(url);
-      if (target.ok()) endpoints.push_back(*std::move(target));
+      if (target.ok()) {
+        endpoints.push_back(*std::move(target));
+      } else if (!std::exchange(has_warned_, true)) {
+        // A proxy that was given no address lists 127.0.0.1:23790, which may be this one.
+        ETCDD_LOG(kWarn, "auto sync ignores a client URL; advertise it with http:// or https://",
+                  {{"url", url}});
+      }
     }
   }
   if (!endpoints.empty()) upstream_->SetEndpoints(std::move(endpoints));

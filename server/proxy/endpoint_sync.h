@@ -25,6 +25,7 @@ class EndpointSync {
   Upstream* const upstream_;
   const absl::Duration interval_;
   net::Timer timer_;
+  bool has_warned_ = false;
 };
 
 }  // namespace etcdd::proxy

@@ -75,8 +75,11 @@ class GrpcProxy::PassedStream final : private AnswerHandler,
   void Begin(Upstream* upstream) {
     RequestStart start{std::string(stream_->method()), MetadataOf(*stream_), stream_->deadline()};
     request_ = upstream->Start(std::move(start), IsRepeatable(stream_->method()), this);
-    if (IsOfGoClient(*stream_) && base::IsRepeatedByGoClient(stream_->method())) {
-      request_->IfWaitingAfter(kGoStreamWaitMax, [this] { OnEnd({base::RetryElsewhere()}); });
+    if (IsOfGoClient(*stream_)) {
+      // gRPC gives the other streams only one more try, so they wait out a member's restart.
+      const bool repeats = rpc::IsProxy(*stream_) || base::IsRepeatedByGoClient(stream_->method());
+      request_->IfWaitingAfter(repeats ? kGoStreamWaitMax : kGoCallWaitMax,
+                               [this] { OnEnd({base::RetryElsewhere()}); });
     }
     auto self = shared_from_this();
     rpc::Stream::Events events;

@@ -142,7 +142,7 @@ void JoinedWatches::CreateAgain(const SharedWatch& shared, int64_t start_revisio
 
 void JoinedWatches::Create(std::unique_ptr<SharedWatch> shared) {
   // Ids are never used again, so that late answers cannot be taken for others.
-  shared->id = ++last_id_;
+  shared->id = next_id_++;
   shared->progress_requests_before = progress_requests_;
   for (Watcher* const watcher : shared->watchers) watcher->shared_ = shared.get();
   WatchRequest request = CreateRequest(shared->spec, shared->start_revision);
@@ -198,6 +198,11 @@ void JoinedWatches::OnMessage(std::string_view message) {
   if (!std::exchange(answered_, true)) progress_comes_early_ = !response.created();
   if (response.header().revision() >= header_.revision()) header_ = response.header();
   if (response.created()) {
+    if (response.watch_id() >= 0 && response.watch_id() < kFirstWatchId) {
+      return FailClients(absl::FailedPreconditionError(
+          "an endpoint of this proxy ignores the watch IDs, as etcd's grpc-proxy does; give "
+          "--endpoints only members, or proxies of etcdd"));
+    }
     if (SharedWatch* const shared = TakeCreating(response.watch_id())) OnCreated(shared, response);
     return;
   }
@@ -246,7 +251,7 @@ void JoinedWatches::OnCreated(SharedWatch* shared, const WatchResponse& response
     if (!std::exchange(watcher->created_, true)) {
       watcher->OnCreated(response);  // may remove it
     } else if (response.canceled()) {
-      watcher->OnCanceled(response);
+      watcher->OnRefusedLater(response.cancel_reason());
     }
   }
   const auto found = shared_.find(id);

@@ -51,6 +51,8 @@ inline constexpr absl::Duration kCreationWaitMax = absl::Seconds(1);
 // A fragmented response of up to this size is reassembled and sent to all watchers. Each watcher
 // reads a longer one by itself (long_response.h).
 inline constexpr size_t kGatheredBytesMax = 8 << 20;
+// An endpoint that numbers the watches itself begins at 0, so its answers fit no watch by chance.
+inline constexpr int64_t kFirstWatchId = 1 << 20;
 
 // Events of one response, and their encoding, which all who get them share.
 struct WatchEvents {
@@ -78,6 +80,9 @@ class Watcher {
   virtual void OnProgress(const etcdserverpb::ResponseHeader& header) = 0;
   // The member has ended the watch; it is not joined any more.
   virtual void OnCanceled(const etcdserverpb::WatchResponse& response) = 0;
+  // The member has refused a later creation, which the client did not ask for: its token may have
+  // expired since. The watcher is not joined any more.
+  virtual void OnRefusedLater(std::string_view reason) = 0;
 
   bool joined() const { return shared_ != nullptr; }
   // Joined, and its history is over.
@@ -199,7 +204,7 @@ class JoinedWatches final : private AnswerHandler {
   int64_t due_revision_ = 0;
   bool failed_ = false;
   etcdserverpb::ResponseHeader header_;
-  int64_t last_id_ = 0;
+  int64_t next_id_ = kFirstWatchId;
   std::map<int64_t, std::unique_ptr<SharedWatch>> shared_;  // by the id at the member
   std::map<WatchSpec, std::vector<SharedWatch*>> by_spec_;  // created ones
   std::deque<int64_t> creating_;  // ids that the member has not answered yet, dropped ones too

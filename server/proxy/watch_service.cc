@@ -44,6 +44,7 @@ class WatchService::ClientWatch final : public Watcher {
   void OnTooLong() override;
   void OnProgress(const ResponseHeader& header) override;
   void OnCanceled(const WatchResponse& response) override;
+  void OnRefusedLater(std::string_view reason) override;
 
   int64_t id;  // 0 until it is created, unless the client chose it
   const bool progress_notify;
@@ -110,6 +111,7 @@ class WatchService::Session final : public JoinedWatches::Client,
   }
 
   void OnFragment(const WatchResponse& response) override {
+    if (response.created()) return long_watch_->OnRefusedLater(response.cancel_reason());
     if (!response.canceled()) Push(*long_watch_, response, EncodeEvents(response, 0, true));
     if (response.fragment()) return long_->Hold(!stream_->writable());
     long_watch_->next_revision = long_->revision() + 1;
@@ -273,6 +275,12 @@ void WatchService::ClientWatch::OnCreated(const WatchResponse& response) {
 
 void WatchService::ClientWatch::OnCanceled(const WatchResponse& response) {
   session_->OnCanceled(this, response);
+}
+
+// The Go client takes a cancellation as a regular end. After this error it logs in and resumes.
+void WatchService::ClientWatch::OnRefusedLater(std::string_view reason) {
+  session_->OnFailed(absl::UnavailableError(
+      "the proxy could not continue a watch, so log in and watch again: " + std::string(reason)));
 }
 
 void WatchService::ClientWatch::OnProgress(const ResponseHeader& header) {

@@ -27,11 +27,6 @@ bool AwaitsEvents(const Method& method) {
 
 bool IsKeepAlive(const Method& method) { return method.path.ends_with("/LeaseKeepAlive"); }
 
-// It can repeat every method, and paces its own tries.
-bool IsProxy(const CallContext& call) {
-  return call.is_grpc() && call.metadata(base::kClientVersionKey) == kProxyClientVersion;
-}
-
 // An operator needs these to learn why there is no quorum, and from which member to recover.
 bool ShowsMember(const Method& method) {
   return method.path == "/etcdserverpb.Maintenance/Status" ||

@@ -109,8 +109,10 @@ void Request::RunAgainWith(QuorumWait::Need need) const {
   });
 }
 
+// The Go client ends its watches for good if the login before their resumption times out.
 bool Request::WasInterrupted(const absl::Status& read) const {
-  return Says(read, ErrorId::kTimeout) && !serving().follows_cluster() && !lacks_leader();
+  return Says(read, ErrorId::kTimeout) && !serving().follows_cluster() &&
+         (!lacks_leader() || (IsGoClient(*call_) && call_->method().ends_with("/Authenticate")));
 }
 
 void Request::CatchUpAndRunAgain(Effect effect) const {

@@ -33,6 +33,7 @@ class MockMember(grpc.GenericRpcHandler):
         self.error = error
         self.reply = b""
         self.answers_watches = True
+        self.keeps_watch_ids = True
         self.paths = []
         self.early = []  # for each request, whether it has asked for an early refusal
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(16), [self])
@@ -54,7 +55,8 @@ class MockMember(grpc.GenericRpcHandler):
                     continue
                 elif (watch := api.WatchRequest.FromString(request)).HasField("create_request"):
                     yield api.serialized(api.message("WatchResponse")(
-                        created=True, watch_id=watch.create_request.watch_id))
+                        created=True,
+                        watch_id=watch.create_request.watch_id if self.keeps_watch_ids else 0))
 
         return grpc.stream_stream_rpc_method_handler(answer)
 
@@ -329,6 +331,14 @@ class ProxyOutageTest(ProxyTest):
         stream = self.stream(self.clients[alone].Watch, WATCH, (*GO_CLIENT, token))
         self.assert_code(*SENT_AWAY, next, stream)
 
+    def test_a_login_of_the_go_client_does_not_time_out_when_the_quorum_is_lost(self):
+        alone, *others = self.started(3).members
+        self.until("a write", lambda: self.clients[alone].put(b"k", b""))
+        for m in others:
+            m.kill()
+        self.assert_code(*SENT_AWAY, self.clients[alone].Authenticate, b"", timeout=SECONDS,
+                         metadata=GO_CLIENT)
+
     def test_new_clients_leave_out_a_member_that_lags(self):
         m = self.member().start()
         ahead = self.mock(SENT_AWAY)
@@ -402,12 +412,20 @@ class ProxyOutageTest(ProxyTest):
             self.assert_code(*SENT_AWAY, client.Put, b"", timeout=SECONDS, metadata=GO_CLIENT)
         self.assertGreater(time.monotonic() - began, 0.9)
 
-    def test_a_list_of_the_go_client_waits_since_that_client_does_not_repeat_it(self):
+    def test_a_list_of_the_go_client_waits_for_a_restart_but_not_for_good(self):
         m = self.member().start()
         client = self.in_front_of(m)
         self.kill(m)
         stream = client.RangeStream(api.RangeRequest(key=b"k"), timeout=4, metadata=GO_CLIENT)
         self.assert_code(grpc.StatusCode.DEADLINE_EXCEEDED, "", next, stream)
+        stream = client.RangeStream(api.RangeRequest(key=b"k"), timeout=40, metadata=GO_CLIENT)
+        self.assert_code(UNAVAILABLE, "", next, stream)
+
+    def test_an_endpoint_that_chooses_its_own_watch_ids_is_refused(self):
+        mock = self.mock()
+        mock.keeps_watch_ids = False
+        stream = self.stream(self.in_front_of(mock).Watch, WATCH)
+        self.assert_code(grpc.StatusCode.FAILED_PRECONDITION, "watch ID", next, stream)
 
     def test_a_proxy_without_members_does_not_call_itself_the_only_one(self):
         m = self.member().start()

@@ -7,6 +7,8 @@ import signal
 import time
 import unittest
 
+import grpc
+
 import api
 from http_pages import fetch
 from proxies import ProxyTest
@@ -129,6 +131,36 @@ class ProxyWatchTest(ProxyTest):
 
     def delete_all(self):
         return self.direct.delete(b"k/", range_end=b"k0").header.revision
+
+    def test_a_watch_that_outlives_its_token_is_not_cancelled(self):
+        """The proxy creates the watch again for a slow client, and for a long revision."""
+        self.begin("--auth-token-ttl=2", "--bcrypt-cost=4")
+        self.fill(150)
+        self.direct.UserAdd(api.message("AuthUserAddRequest")(name="root", password="pw"))
+        self.direct.UserGrantRole(api.message("AuthUserGrantRoleRequest")(user="root", role="root"))
+        self.direct.AuthEnable(api.message("AuthEnableRequest")())
+
+        def login(address):
+            request = api.message("AuthenticateRequest")(name="root", password="pw")
+            client = api.Client(address,
+                                metadata=(("token", self.direct.Authenticate(request).token),))
+            self.addCleanup(client.close)
+            return client
+
+        streams = []
+        for create in {"key": b"busy"}, self.LONG:
+            streams.append(api.Stream(login(self.front.address).Watch))
+            self.addCleanup(streams[-1].cancel)
+            streams[-1].send(api.WatchRequest(create_request=create))
+            self.assertFalse(next(streams[-1]).canceled)
+        time.sleep(4)  # each use would renew the token
+        writer = login(self.running.endpoint)
+        for _ in range(80):
+            writer.put(b"busy", bytes(300000))
+        writer.delete(b"k/", range_end=b"k0")
+        for stream in streams:
+            with self.assertRaisesRegex(grpc.RpcError, "(?s)UNAVAILABLE.*invalid auth token"):
+                self.next_event(stream, b"none")
 
     def joined_fragments(self, stream):
         """The watch and the keys of the next response, whose fragments must follow each other."""

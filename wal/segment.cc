@@ -87,6 +87,10 @@ uint64_t PreallocatedEnd(uint64_t end, uint64_t bytes, uint64_t free_bytes) {
   return std::min(bytes, end + base::DivideDisk(free_bytes).optional_bytes / 2);
 }
 
+bool IsWorthPreallocating(uint64_t used, uint64_t preallocated, uint64_t wanted, uint64_t bytes) {
+  return wanted >= bytes || std::max(preallocated, used) + (wanted - used) / 4 < wanted;
+}
+
 absl::Status ReserveSegment(base::File& file, uint64_t end, uint64_t bytes, uint64_t free_bytes) {
   const uint64_t reserved = PreallocatedEnd(end, bytes, free_bytes);
   if (reserved > end) ETCDD_RETURN_IF_ERROR(file.Preallocate(reserved));

@@ -57,6 +57,9 @@ absl::StatusOr<std::vector<Segment>> OpenSegments(base::FileSystem& fs, const st
 // eighth of the disk's free space, which the database needs too.
 uint64_t PreallocatedEnd(uint64_t end, uint64_t bytes, uint64_t free_bytes);
 
+// A grant below the whole file is renewed in steps of a quarter, so that few appends cost a call.
+bool IsWorthPreallocating(uint64_t used, uint64_t preallocated, uint64_t wanted, uint64_t bytes);
+
 // Extends a file of `end` bytes to `bytes`. After PreallocatedEnd, it is sparse.
 absl::Status ReserveSegment(base::File& file, uint64_t end, uint64_t bytes, uint64_t free_bytes);
 

@@ -1,5 +1,6 @@
 #include "wal/segment_pipeline.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -21,7 +22,10 @@ struct SegmentPipeline::State {
 
   // Makes the file if it is wanted and nobody is at it.
   void Make();
-  absl::StatusOr<Prepared> Create(uint64_t number);
+  absl::StatusOr<Prepared> Create(uint64_t number, uint64_t free);
+  // After a lack of space, only when the free space has doubled. A limit that the free space does
+  // not show, such as a quota, must not cost a call each time.
+  bool MayTryAgain(uint64_t free) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
 
   base::FileSystem& fs;
   const std::string dir;
@@ -33,7 +37,8 @@ struct SegmentPipeline::State {
   absl::Mutex mutex{};
   Phase phase ABSL_GUARDED_BY(mutex) = Phase::kIdle;
   uint64_t made ABSL_GUARDED_BY(mutex) = 0;  // files made so far
-  bool has_tried_rest ABSL_GUARDED_BY(mutex) = false;
+  bool was_rest_refused ABSL_GUARDED_BY(mutex) = false;
+  uint64_t least_free_bytes ABSL_GUARDED_BY(mutex) = 0;  // since the latest try
   absl::StatusOr<Prepared> result ABSL_GUARDED_BY(mutex) = absl::UnavailableError("not made");
 };
 
@@ -45,17 +50,19 @@ void SegmentPipeline::State::Make() {
     phase = Phase::kMaking;
     number = made++;
   }
-  absl::StatusOr<Prepared> prepared = Create(number);
+  const uint64_t free = disk_free_bytes ? disk_free_bytes() : UINT64_MAX;
+  absl::StatusOr<Prepared> prepared = Create(number, free);
   absl::MutexLock lock(&mutex);
   result = std::move(prepared);
-  has_tried_rest = false;
+  was_rest_refused = false;
+  least_free_bytes = free;
   phase = Phase::kReady;
 }
 
-absl::StatusOr<SegmentPipeline::Prepared> SegmentPipeline::State::Create(uint64_t number) {
+absl::StatusOr<SegmentPipeline::Prepared> SegmentPipeline::State::Create(uint64_t number,
+                                                                         uint64_t free) {
   Prepared prepared;
   prepared.path = base::JoinPath(dir, absl::StrCat(number % 2, ".tmp"));
-  const uint64_t free = disk_free_bytes ? disk_free_bytes() : UINT64_MAX;
   ETCDD_ASSIGN_OR_RETURN(prepared.file, CreateSegmentFile(fs, prepared.path, segment_bytes, free));
   prepared.preallocated_end = PreallocatedEnd(0, segment_bytes, free);
   if (strand != nullptr && prewrite.chunk_bytes > 0) {
@@ -118,18 +125,30 @@ void SegmentPipeline::Prewrite() {
   if (prewriter != nullptr) prewriter->Start();
 }
 
+bool SegmentPipeline::State::MayTryAgain(uint64_t free) {
+  least_free_bytes = std::min(least_free_bytes, free);
+  return free / 2 > least_free_bytes;
+}
+
 void SegmentPipeline::PreallocateRest() {
   State& state = *state_;
   const uint64_t bytes = state.segment_bytes;
-  absl::MutexLock lock(&state.mutex);
-  if (state.phase != State::Phase::kReady || !state.result.ok() ||
-      state.result->preallocated_end >= bytes || state.has_tried_rest ||
-      PreallocatedEnd(0, bytes, state.disk_free_bytes()) < bytes) {
-    return;
+  absl::ReleasableMutexLock lock(&state.mutex);
+  if (state.phase != State::Phase::kReady) return;
+  if (absl::IsResourceExhausted(state.result.status())) {  // a full XFS creates no empty file
+    if (!state.MayTryAgain(state.disk_free_bytes())) return;
+    state.phase = State::Phase::kIdle;
+    lock.Release();
+    return Prepare();
   }
-  // A limit that the free space does not show, such as a quota, must not cost a call each time.
-  state.has_tried_rest = true;
-  if (state.result->file->Preallocate(bytes).ok()) state.result->preallocated_end = bytes;
+  if (!state.result.ok() || state.result->preallocated_end >= bytes) return;
+  const uint64_t free = state.disk_free_bytes();
+  if (state.was_rest_refused && !state.MayTryAgain(free)) return;
+  const uint64_t end = PreallocatedEnd(0, bytes, free);
+  if (!IsWorthPreallocating(0, state.result->preallocated_end, end, bytes)) return;
+  state.least_free_bytes = free;
+  state.was_rest_refused = !state.result->file->Preallocate(end).ok();
+  if (!state.was_rest_refused) state.result->preallocated_end = end;
 }
 
 uint64_t SegmentPipeline::preallocated_end() const {

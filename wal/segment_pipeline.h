@@ -43,7 +43,7 @@ class SegmentPipeline {
   // Begins to pre-write the file that is ready, if any. Cheap when begun before.
   void Prewrite();
 
-  // Preallocates the whole file that is ready, if the disk lacked the space then and has it now.
+  // Preallocates more of the file that is ready, if the disk lacked the space then and has it now.
   void PreallocateRest();
 
   // Of the file that is ready; 0 without one.

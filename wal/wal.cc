@@ -70,11 +70,9 @@ absl::Status Wal::PreallocateRest() {
   if (options_.disk_free_bytes == nullptr) return absl::OkStatus();
   if (pipeline_ != nullptr) pipeline_->PreallocateRest();
   if (preallocated_end_ >= bytes) return absl::OkStatus();
-  // A smaller grant moves along with the appends, in steps of a quarter.
+  // A smaller grant moves along with the appends.
   const uint64_t end = PreallocatedEnd(position_, bytes, options_.disk_free_bytes());
-  if (end < bytes && std::max(preallocated_end_, position_) + (end - position_) / 4 >= end) {
-    return absl::OkStatus();
-  }
+  if (!IsWorthPreallocating(position_, preallocated_end_, end, bytes)) return absl::OkStatus();
   const absl::Status status = segments_.back().file->Preallocate(end);
   // A limit that the free space does not show, such as a quota, must not cost a call each Save.
   NotePreallocated(status.ok() ? end : bytes);

@@ -36,7 +36,7 @@ IOStatus StatusOf(int result, const char* act, const std::string& path) {
   const std::string what = absl::StrCat(act, " ", path);
   const std::string why = std::system_category().message(-result);
   if (result == -ENOENT) return IOStatus::PathNotFound(what, why);
-  if (result != -ENOSPC) return IOStatus::IOError(what, why);
+  if (result != -ENOSPC && result != -EDQUOT) return IOStatus::IOError(what, why);
   IOStatus status = IOStatus::NoSpace(what, why);
   status.SetRetryable(true);
   return status;
@@ -320,7 +320,7 @@ class Files final : public rocksdb::FileSystem {
   IOStatus OpenToAppend(const std::string& path, int flags,
                         std::unique_ptr<rocksdb::FSWritableFile>* file) {
     OpenFile opened(held_->Open(path, O_WRONLY | O_CREAT | flags), path);
-    if (opened.fd() < 0) return StatusOf(opened.fd(), "open", path);
+    if (opened.fd() < 0) return StatusOf(opened.fd(), "create", path);
     const off_t size = lseek(opened.fd(), 0, SEEK_END);
     if (size < 0) return opened.Outcome(size, "seek");
     std::shared_ptr<void> hold = held_->HoldFile(path, opened.fd(), Fixed::kAll);

@@ -151,7 +151,12 @@ void EtcdServer::MakeClusterParts() {
                      .network = &own_.network,
                      .metrics = own_.metrics,
                      .member = this,
-                     .standbys = [this] { return UncountedLearners(); }},
+                     .standbys = [this] { return UncountedLearners(); },
+                     .cannot_catch_up =
+                         [this](uint64_t id) {
+                           const MemberFacts& member = own_.overview->facts().Of(id);
+                           return member.disk_is_full && member.is_behind;
+                         }},
       Members::Options{.name = options_.name,
                        .client_urls = options_.client_urls,
                        .strict_reconfig_check = options_.strict_reconfig_check,

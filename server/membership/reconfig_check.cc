@@ -1,5 +1,7 @@
 #include "server/membership/reconfig_check.h"
 
+#include <algorithm>
+
 #include "server/base/api_error.h"
 
 namespace etcdd::membership {
@@ -19,18 +21,24 @@ size_t StartedVoters(const Cluster& cluster, uint64_t except) {
   return started;
 }
 
-// Voters connected for long enough, the local member included.
+// The local member, or one that has been connected for long enough.
+bool IsConnected(const Cluster& cluster, const Connections& connections, uint64_t id) {
+  if (id == cluster.local_member_id()) return true;
+  const auto since = connections.active_since(id);
+  return since.has_value() && connections.now - *since >= kConnectedMin;
+}
+
 size_t ConnectedVoters(const Cluster& cluster, const Connections& connections) {
-  size_t connected = 0;
-  for (uint64_t id : cluster.Voters()) {
-    if (id == cluster.local_member_id()) {
-      ++connected;
-      continue;
-    }
-    const auto since = connections.active_since(id);
-    if (since.has_value() && connections.now - *since >= kConnectedMin) ++connected;
-  }
-  return connected;
+  return static_cast<size_t>(std::ranges::count_if(
+      cluster.Voters(), [&](uint64_t id) { return IsConnected(cluster, connections, id); }));
+}
+
+// Connected voters on which a new quorum can rely. The disk of the `leaving` one does not matter.
+size_t ReliableVoters(const Cluster& cluster, const Connections& connections, uint64_t leaving) {
+  return static_cast<size_t>(std::ranges::count_if(cluster.Voters(), [&](uint64_t id) {
+    return IsConnected(cluster, connections, id) &&
+           (id == leaving || !connections.cannot_catch_up(id));
+  }));
 }
 
 }  // namespace
@@ -42,7 +50,10 @@ absl::Status MayAddVoter(const Cluster& cluster, const Connections& connections)
   if (!lone && started < Majority(voters + 1)) {
     return ApiError(ErrorId::kMemberNotEnoughStarted);
   }
-  return MayAddLearner(cluster, connections);
+  if (voters == 1 || ReliableVoters(cluster, connections, 0) >= Majority(voters + 1)) {
+    return absl::OkStatus();
+  }
+  return ApiError(ErrorId::kUnhealthy);
 }
 
 // Never fails with one voter: nobody else has to agree.
@@ -66,8 +77,8 @@ absl::Status MayRemove(const Cluster& cluster, const Connections& connections, u
   if (id != cluster.local_member_id() && !connections.active_since(id).has_value()) {
     return absl::OkStatus();
   }
-  const size_t connected = ConnectedVoters(cluster, connections);
-  if (connected < 2 + (voters - 1) / 2) return ApiError(ErrorId::kUnhealthy);
+  const size_t reliable = ReliableVoters(cluster, connections, id);
+  if (reliable < 2 + (voters - 1) / 2) return ApiError(ErrorId::kUnhealthy);
   return absl::OkStatus();
 }
 

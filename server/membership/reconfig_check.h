@@ -23,6 +23,8 @@ struct Connections {
   absl::Duration now;
   // Since when a member has been reachable; nullopt: it is not. Not asked for the local member.
   absl::FunctionRef<std::optional<absl::Duration>(uint64_t id)> active_since;
+  // Its disk is full, and it is behind: it stays connected, but no quorum that needs it commits.
+  absl::FunctionRef<bool(uint64_t id)> cannot_catch_up;
 };
 
 // Each returns OK or etcd's error.

@@ -102,6 +102,7 @@ class Disk {
   int Strike(const std::string& path) {
     trace_ << path << std::endl;
     if (fault_ == "error") return EIO;
+    if (fault_ == "quota") return EDQUOT;
     if (fault_ == "full") {
       is_full_ = true;
       return ENOSPC;

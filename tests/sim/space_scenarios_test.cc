@@ -233,6 +233,21 @@ TEST_F(SpaceScenario, TheOthersGoOnWithoutOneFullMember) {
   }
 }
 
+TEST_F(SpaceScenario, NoRemovalMakesTheQuorumNeedAFullMemberThatIsBehind) {
+  Start(3, LongLogs);
+  SimMember* const full = Follower(0);
+  SimMember* const other = Follower(1);
+  FillDisk(full);
+  RunFor(absl::Milliseconds(200));
+  Put(other, "k", "v");
+  RunFor(absl::Seconds(15));
+  EXPECT_EQ(Remove(Leader(), IdOf(other)).message(), "etcdserver: unhealthy cluster");
+  Put(other, "k", "w");
+  EXPECT_TRUE(Remove(Leader(), IdOf(full)).ok());
+  full->disk().Repair();
+  Finish();
+}
+
 TEST_F(SpaceScenario, APutThatWaitsForAFullDiskIsSentElsewhere) {
   for (const bool leads : {false, true}) {
     Start(3, LongLogs);

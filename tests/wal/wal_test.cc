@@ -534,6 +534,27 @@ TEST_F(ShortDiskTest, OnlyThePreallocatedPartCountsUntilSpaceReturns) {
   EXPECT_EQ(PreallocatedEndOfLog(), 2 * segment_bytes_ - 4096) << "as on a disk that was not full";
 }
 
+TEST_F(ShortDiskTest, ThePreparedSegmentGetsItsPartOfALittleSpace) {
+  free_bytes_ = 0;
+  Create();
+  free_bytes_ = 4 * segment_bytes_;  // grants half a segment
+  const auto entries = MakeEntries(1, 1, 1, segment_bytes_ / 2 + 1);
+  ASSERT_NO_FATAL_FAILURE(SaveAndSync({1, 7, 0}, entries));
+  ASSERT_NO_FATAL_FAILURE(SaveAndSync({1, 7, 0}, MakeEntries(2, 2, 1)));
+  EXPECT_GT(PreallocatedEndOfLog(), segment_bytes_);
+}
+
+TEST_F(ShortDiskTest, APreparedSegmentThatCouldNotBeCreatedComesWhenSpaceReturns) {
+  free_bytes_ = 0;
+  fs_.Inject({.op = testing::FileOp::kOpen,
+              .path_part = "wal/0.tmp",
+              .error = absl::ResourceExhaustedError("No space left on device")});
+  Create();
+  free_bytes_ = UINT64_MAX;
+  SaveAndSync({1, 7, 0}, MakeEntries(1, 1, 1));
+  EXPECT_EQ(PreallocatedEndOfLog(), 2 * segment_bytes_ - 4096);
+}
+
 TEST_F(ShortDiskTest, AShortPreallocationMovesAlongWithTheAppends) {
   free_bytes_ = 8 * 4096;
   Create();

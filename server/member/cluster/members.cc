@@ -145,7 +145,7 @@ absl::Status Members::CheckReconfiguration(
     absl::FunctionRef<absl::Status(const membership::Connections&)> check) const {
   if (!options_.strict_reconfig_check) return absl::OkStatus();
   const auto active_since = [this](uint64_t id) { return parts_.network->ActiveSince(id); };
-  return check({parts_.clock->Monotonic(), active_since});
+  return check({parts_.clock->Monotonic(), active_since, parts_.cannot_catch_up});
 }
 
 absl::Status Members::CheckAdd(const std::vector<std::string>& peer_urls, bool is_learner) const {

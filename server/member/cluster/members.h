@@ -43,6 +43,7 @@ class Members {
     MemberCore* member = nullptr;
     // The learners that do not count against Options::learners_max: the standbys.
     std::function<std::vector<uint64_t>()> standbys = [] { return std::vector<uint64_t>(); };
+    std::function<bool(uint64_t)> cannot_catch_up = [](uint64_t) { return false; };
   };
   struct Options {
     std::string name;  // of this member

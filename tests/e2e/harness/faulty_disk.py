@@ -11,6 +11,7 @@ POWER = "power"            # and all that was not synced is lost
 POWER_TORN = "power-torn"  # but names stay, and half of a write
 FULL = "full"              # this call and all later writes fail with ENOSPC
 ERROR = "error"            # this one call fails with EIO
+QUOTA = "quota"            # this one call fails with EDQUOT
 CRASHES = (KILL, POWER, POWER_TORN)
 
 # `site` is an act and a file, such as "sync ./data/member/snap/etcdd.db/N.sst". The fault strikes

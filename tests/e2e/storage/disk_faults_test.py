@@ -134,7 +134,7 @@ class DiskFaultsTest(case.ProcessesTest):
     def start_again(self, m, fault):
         before, had_log = m.log(), os.path.exists(m.wal_dir())
         repairs = [line for line in before + m.start().log() if "is damaged" in line["msg"]]
-        # An I/O error counts as damage, but one in the storage must not cost the member its log.
+        # An I/O error may count as damage, but one in the storage must not cost the member its log.
         if fault is not None and fault.kind == faulty_disk.ERROR:
             repairs = [line for line in repairs if "log is damaged" in line["msg"] and had_log and
                        not fault.site.endswith(".wal")]
@@ -156,6 +156,32 @@ class DiskFaultsTest(case.ProcessesTest):
 
     def test_a_new_member(self):
         self.try_all(self.alone)
+
+    def test_a_failed_write_of_a_new_table_is_no_damage(self):
+        """All members of one storage may get the error, and would wait for each other's state."""
+        cluster = self.cluster(3, "--snapshot-count", "10")
+        m, other, _ = cluster.members
+        disk = FaultyDisk(m)
+        cluster.start()
+        client = self.client(other)
+        for act in "create", "write", "sync":
+            m.terminate()
+            disk.launch(Fault(faulty_disk.ERROR, f"{act} ./data/member/snap/etcdd.db/N.sst", 3))
+            self.until("the fault", lambda: client.put(b"k", b"v") and disk.struck())
+            self.until("its answer", lambda: not m.alive() or "is damaged" in m.log_text())
+            self.assertNotIn("is damaged", m.log_text())
+
+    def test_a_flush_waits_at_a_disk_quota(self):
+        m = self.member(*_FLAGS)
+        disk = FaultyDisk(m)
+        disk.launch(Fault(faulty_disk.QUOTA, "write ./data/member/snap/etcdd.db/N.sst", 2))
+        m.wait_for_log(m.ready)
+        client = self.client(m)
+        self.until("the fault", lambda: client.put(b"k", b"v") and disk.struck())
+        saved = m.messages().count("saved snapshot")
+        self.until("a flush", lambda: client.put(b"k", b"v") and
+                   m.messages().count("saved snapshot") > saved + 1)
+        self.assertNotIn("this member restarts", m.messages())
 
     def test_a_member_that_starts_after_a_crash(self):
         sample = self.member(*_FLAGS).start()

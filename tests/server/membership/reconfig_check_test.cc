@@ -44,7 +44,7 @@ class ReconfigCheckTest : public ::testing::Test {
       if (found == since_.end()) return std::nullopt;
       return found->second;
     };
-    return check(Connections{kNow, active_since});
+    return check(Connections{kNow, active_since, [](uint64_t) { return false; }});
   }
   absl::Status AddVoter() {
     return Ask([&](const Connections& c) { return MayAddVoter(*cluster_, c); });

@@ -174,16 +174,17 @@ bool IsFlag(const std::string& name) {
   return cmd::FindFlag(name) != nullptr || cmd::FindOldFlag(name) != nullptr;
 }
 
-// Whether most of these flags' names are a member's, or one is its data directory. Other programs,
-// such as Patroni and Calico, also have a name and TLS files.
-bool AreOfMember(const std::vector<std::string>& names) {
+// Whether most of these flags' names are a member's. Other programs, such as Patroni and Calico,
+// also have a name and TLS files. In YAML a data directory suffices. Among variables, one other
+// address rules it out: a backup job also has a name and a data directory.
+bool AreOfMember(const std::vector<std::string>& names, bool is_yaml) {
   int lead = 0;
   for (const std::string& name : names) {
-    if (name.starts_with("endpoint")) return false;
+    if (name.starts_with("endpoint") || (!is_yaml && !IsFlag(name))) return false;
     if (name == "cert-file" || name == "key-file" || name == "trusted-ca-file") continue;
     lead += IsFlag(name) || name.ends_with("-transport-security") ? 1 : -1;
   }
-  return lead > 0 || std::ranges::count(names, "data-dir") > 0;
+  return lead > 0 || (is_yaml && std::ranges::count(names, "data-dir") > 0);
 }
 
 std::vector<std::string> FlagNamesIn(const std::map<std::string, std::string>& variables) {
@@ -193,7 +194,9 @@ std::vector<std::string> FlagNamesIn(const std::map<std::string, std::string>& v
     if (!absl::ConsumePrefix(&rest, "ETCD_") || value.empty()) continue;
     std::string name = absl::AsciiStrToLower(absl::StrReplaceAll(rest, {{"_", "-"}}));
     // Installers add variables of their own. Only one with an address hints at another cluster.
-    const bool has_address = absl::StrContains(value, ':') && !absl::StrContains(name, "image");
+    const auto names_a = [&name](const char* word) { return absl::StrContains(name, word); };
+    const bool has_address = (absl::StrContains(value, ':') && !names_a("image")) ||
+                             names_a("host") || names_a("server") || names_a("addr");
     if (IsFlag(name) || has_address) names.push_back(std::move(name));
   }
   return names;
@@ -311,7 +314,7 @@ bool NamesClientUrls(const CLI::App& command, const server::Config& config) {
   }
   // A member that advertises no client URL means localhost.
   return std::ranges::count(names, "advertise-client-urls") > 0 ||
-         (AreOfMember(names) && ListensOnLocalhost(config));
+         (AreOfMember(names, !yaml.empty()) && ListensOnLocalhost(config));
 }
 
 bool HasSettings(const CLI::App& command) {

@@ -13,9 +13,11 @@ namespace {
 
 constexpr absl::Duration kArchiveWaitBeforeForcing = absl::Seconds(3);
 
-auto OpenWithoutRetries(const BackupConfig& config) {
+// `as_owner` is for what `etcddutl failover` reads, since root runs it.
+auto OpenWithoutRetries(const BackupConfig& config, bool as_owner = false) {
   return objects::OpenObjectStore(
-      config.url, {.key_file = config.key_file, .retry_time = absl::ZeroDuration()});
+      config.url,
+      {.key_file = config.key_file, .retry_time = absl::ZeroDuration(), .keeps_owner = as_owner});
 }
 
 template <typename Value>
@@ -33,13 +35,13 @@ absl::StatusOr<Value> AwaitBriefly(DaemonHost& host,
 absl::StatusOr<ArchivedHistory> ReadArchivedHistory(DaemonHost& host, const BackupConfig& config,
                                                     const HistoryQuery& query) {
   const auto list = [config]() -> absl::StatusOr<archive::Catalog> {
-    ETCDD_ASSIGN_OR_RETURN(const auto store, OpenWithoutRetries(config));
+    ETCDD_ASSIGN_OR_RETURN(const auto store, OpenWithoutRetries(config, /*as_owner=*/true));
     return archive::ReadCatalog(*store);
   };
   ETCDD_ASSIGN_OR_RETURN(archive::Catalog catalog, AwaitBriefly<archive::Catalog>(host, list));
   const ArchivedHistory history = replay::FindHistory(catalog, query);
   auto read = [config, catalog = std::move(catalog), history]() -> absl::StatusOr<ArchivedHistory> {
-    ETCDD_ASSIGN_OR_RETURN(const auto store, OpenWithoutRetries(config));
+    ETCDD_ASSIGN_OR_RETURN(const auto store, OpenWithoutRetries(config, /*as_owner=*/true));
     return replay::WithTerms(*store, catalog, history);
   };
   // A slow download must not cost what the listing has shown.

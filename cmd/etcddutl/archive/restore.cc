@@ -22,6 +22,7 @@
 #include "server/backup/replay/restore_member.h"
 #include "server/backup/replay/timeline_order.h"
 #include "server/base/status_macros.h"
+#include "server/os/detached.h"
 #include "server/start/applied_revision.h"
 
 namespace etcdd::utl {
@@ -35,14 +36,26 @@ struct RestoreRequest : replay::RestorePoint {
   ChosenMembers members;  // MakeDataDir fills it
 };
 
+// A dead file server never answers, and is a usual reason to restore from elsewhere.
+constexpr absl::Duration kOwnArchiveWaitMax = absl::Seconds(30);
+
 // 0 if it cannot be read.
-int64_t HighestArchivedRevision(const server::BackupConfig& config) {
+int64_t HighestArchivedRevision(const server::BackupConfig& config, RestoreWarnings* warnings) {
   if (config.url.empty()) return 0;
-  const auto store = objects::OpenObjectStore(
-      config.url, {.key_file = config.key_file, .retry_time = absl::ZeroDuration()});
-  if (!store.ok()) return 0;
-  const auto catalog = archive::ReadCatalog(**store);
-  return catalog.ok() ? replay::HighestRevision(*catalog) : 0;
+  using Revision = absl::StatusOr<int64_t>;
+  const os::DetachedCall<Revision> call([config]() -> Revision {
+    const objects::StoreOptions options = {
+        .key_file = config.key_file, .retry_time = absl::ZeroDuration(), .keeps_owner = true};
+    ETCDD_ASSIGN_OR_RETURN(const auto store, objects::OpenObjectStore(config.url, options));
+    ETCDD_ASSIGN_OR_RETURN(const archive::Catalog catalog, archive::ReadCatalog(*store));
+    return replay::HighestRevision(catalog);
+  });
+  if (const Revision* const revision = call.Await(kOwnArchiveWaitMax)) return revision->value_or(0);
+  warnings->push_back({WarningKind::kRevisionMayRepeat,
+                       absl::StrCat("the member's own archive has not answered within ",
+                                    absl::FormatDuration(kOwnArchiveWaitMax),
+                                    ", so the new revision may not be above its revisions")});
+  return 0;
 }
 
 absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
@@ -187,7 +200,8 @@ absl::StatusOr<RestoreRevision> RevisionOfRestore(const BackupFlags& flags,
   if (flags.keep_revision && !flags.to_file.empty()) return RestoreRevision();
   if (flags.to_file.empty()) sources.disk = OldRevisions(flags.member);
   if (!flags.keep_revision && flags.own_archive.url != flags.archive.url) {
-    sources.archived = std::max(sources.archived, HighestArchivedRevision(flags.own_archive));
+    sources.archived =
+        std::max(sources.archived, HighestArchivedRevision(flags.own_archive, warnings));
   }
   int64_t chosen = 0;
   if (!flags.keep_revision) {

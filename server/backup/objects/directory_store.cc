@@ -218,7 +218,8 @@ class DirectoryStore final : public ObjectStore {
       return absl::PermissionDeniedError(
           absl::StrCat(text, "; the user of this process needs access to ", Printable(root_)));
     }
-    return absl::IsDataLoss(status) ? absl::DataLossError(text) : absl::UnavailableError(text);
+    if (!absl::IsDataLoss(status)) return absl::UnavailableError(text);
+    return base::WithErrno(EIO, absl::DataLossError(text));
   }
 
   // Some network shares cannot sync a directory. Their server decides when a name is durable.

@@ -35,8 +35,8 @@ absl::StatusOr<std::unique_ptr<ObjectStore>> OpenObjectStore(std::string_view ur
     const auto is_held = [root = parsed.path, wanted = options.keeps_owner](std::string_view path) {
       return wanted && path == root;
     };
-    place = NewDirectoryStore(parsed.path,
-                              base::NewPosixFileSystem(std::make_shared<base::HeldPaths>(is_held)),
+    auto held = std::make_shared<base::HeldPaths>(is_held, /*may_act_as_owner=*/true);
+    place = NewDirectoryStore(parsed.path, base::NewPosixFileSystem(std::move(held)),
                               base::NewSystemClock(), base::NewSystemRandom(), options.must_exist);
   } else {
     ETCDD_ASSIGN_OR_RETURN(S3Settings settings, ResolveS3Settings(parsed, Variable));

@@ -13,6 +13,7 @@
 #include "server/backup/replay/next_revision.h"
 #include "server/backup/replay/recovery_plan.h"
 #include "server/backup/replay/timeline_order.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/health/advice.h"
@@ -20,12 +21,20 @@
 namespace etcdd::replay {
 namespace {
 
+// On a share, EIO may be a timeout. Only one that lasts counts as a bad block.
+constexpr int kReadTriesMax = 10;
+
 // A file server that loses power may keep only a part of the last upload. The plan ends before an
 // empty file, which loses no more than if that upload had not begun.
 void DiscountTornUpload(objects::ObjectStore& store, archive::Timeline& timeline) {
   std::vector<archive::File>& logs = timeline.generations.back().logs;
   if (logs.empty() || logs.back().level > 0) return;
-  if (absl::IsDataLoss(archive::ReadLog(store, logs.back()).status())) logs.back().stored_bytes = 0;
+  absl::Status read = archive::ReadLog(store, logs.back()).status();
+  for (int tries = 1; tries < kReadTriesMax && base::HasErrno(read, EIO); ++tries) {
+    absl::SleepFor(absl::Seconds(1));
+    read = archive::ReadLog(store, logs.back()).status();
+  }
+  if (absl::IsDataLoss(read)) logs.back().stored_bytes = 0;
 }
 
 // `choice` is NAME, NAME@TIME or @TIME. A release without times refuses the last two, whereas it

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <linux/capability.h>
+#include <sys/fsuid.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -73,6 +74,18 @@ bool MayUseFilesOfOthers() {
          (sets[0].effective & kNeeded) == kNeeded;
 }
 
+// An NFS server with root_squash refuses root, but not the owner. The IDs are those of one thread.
+int RepeatAsOwner(int directory, absl::FunctionRef<int()> call) {
+  struct stat info {};
+  if (geteuid() != 0 || fstat(directory, &info) != 0 || info.st_uid == 0) return -EACCES;
+  const auto group = static_cast<gid_t>(setfsgid(info.st_gid));
+  const auto user = static_cast<uid_t>(setfsuid(info.st_uid));
+  const int result = call();
+  setfsuid(user);
+  setfsgid(group);
+  return result;
+}
+
 bool IsEmptyAndOfRoot(int directory) {
   struct stat info {};
   std::vector<std::string> names;
@@ -123,8 +136,8 @@ class OthersFolder {
 
 }  // namespace
 
-HeldPaths::HeldPaths(std::function<bool(std::string_view path)> wanted)
-    : wanted_(std::move(wanted)) {}
+HeldPaths::HeldPaths(std::function<bool(std::string_view path)> wanted, bool may_act_as_owner)
+    : wanted_(std::move(wanted)), may_act_as_owner_(may_act_as_owner) {}
 
 int HeldPaths::Open(const std::string& path, int flags) {
   const Reach reach = (flags & O_DIRECTORY) != 0 ? Reach::kDirectory : Reach::kFolder;
@@ -306,7 +319,11 @@ int HeldPaths::At(const std::string& path, Reach reach, Call call) {
     directory = std::move(inner);
     rest = std::min(whole.size(), whole.find_first_not_of('/', end));
   }
-  return call(fd(), directory != nullptr && rest == whole.size() ? "." : whole.c_str() + rest);
+  if (directory == nullptr) return call(AT_FDCWD, whole.c_str());
+  const char* const name = rest == whole.size() ? "." : whole.c_str() + rest;
+  const int result = call(directory->get(), name);
+  if (result != -EACCES || !may_act_as_owner_) return result;
+  return RepeatAsOwner(directory->get(), [&] { return call(directory->get(), name); });
 }
 
 std::shared_ptr<const Descriptor> HeldPaths::FindDirectory(std::string_view path) const {

@@ -37,7 +37,9 @@ namespace etcdd::base {
 class HeldPaths {
  public:
   // `wanted` says which paths are held. It gets them as callers spell them, without a last slash.
-  explicit HeldPaths(std::function<bool(std::string_view path)> wanted);
+  // `may_act_as_owner`: root repeats a refused call as the owner of the held directory.
+  explicit HeldPaths(std::function<bool(std::string_view path)> wanted,
+                     bool may_act_as_owner = false);
 
   // Returns a descriptor. New files have mode 0600.
   int Open(const std::string& path, int flags);
@@ -109,6 +111,7 @@ class HeldPaths {
   int Release(const std::string& path, Held* was);
 
   const std::function<bool(std::string_view path)> wanted_;
+  const bool may_act_as_owner_;
   // Never held during a system call.
   mutable absl::Mutex mu_;
   std::map<std::string, Held, std::less<>> held_ ABSL_GUARDED_BY(mu_);

@@ -215,6 +215,31 @@ class RestoreTest(SettingsCase):
         second = self.run_with_settings(*new, "-w", "json")
         self.assertGreater(second["raisedTo"], first["raisedTo"])
 
+    def on_faulty_share(self, **control):
+        return {**os.environ, "LD_PRELOAD": os.environ["FAULTY_DISK_LIBRARY"],
+                "FAULTY_DISK_ROOT": os.path.realpath(self.archive),
+                **{f"FAULTY_DISK_{name.upper()}": value for name, value in control.items()}}
+
+    def test_a_snapshot_is_restored_although_the_server_of_the_archive_hangs(self):
+        file = self.snapshot(2)
+        self.m.terminate()
+        os.symlink("*", self.archive + ".stall")
+        done = subprocess.run([backup_case.utl_binary(), "restore", file, "--yes", *self.settings],
+                              env=self.on_faulty_share(), capture_output=True, text=True,
+                              timeout=30 + 2 * member.PATIENCE_SECONDS, check=True)
+        self.assertIn("archive has not answered", done.stderr)
+
+    def test_a_timeout_of_the_share_costs_the_automatic_restore_no_upload(self):
+        self.m.terminate()
+        log = max(pathlib.Path(self.archive).glob("*/*/log/**/*.*")).relative_to(self.archive)
+        site = "read ./" + re.sub("[0-9][0-9a-f]*", "N", str(log))
+        restored = self.member("--backup-url", self.url, "--initial-cluster-state=auto",
+                               "--backup-restore-if-empty")
+        restored.start(env=self.on_faulty_share(fault="error", site=site, call="1"))
+        self.assertIn(log.name, pathlib.Path(self.archive + ".trace").read_text("utf-8"))
+        self.assertEqual(self.client(restored).value(b"/app/k"), b"second")
+        self.assertNotIn("empty or cut", restored.log_text())
+
     def test_a_member_that_waits_beside_old_data_restores_on_request(self):
         self.m.terminate()
         self.run_with_settings("set-aside")
@@ -264,6 +289,8 @@ class EnvFileTest(SettingsCase):
         for text, error in (("", "no variable"), ("ETCDCTL_API=3", "no endpoint"),
                             ("ETCD_ENDPOINTS=a:1", "no endpoint"), ("# \\\n" + line, "line 1"),
                             ("ETCD_NAME=a\nETCD_DATA_DIR=/a\nETCD_ENDPOINTS=a:1", "no endpoint"),
+                            ("ETCD_DATA_DIR=/a\nETCD_SERVERS=http://a:1", "no endpoint"),
+                            ("ETCD_NAME=a\nETCD_DATA_DIR=/a\nETCD_HOST=a", "no endpoint"),
                             ("\n" + line[:-1] + "$A", "line 2"), ("export ETCD_NAME=a", "export")):
             file.write_text(text, "utf-8")
             process = self.launch(*undo)

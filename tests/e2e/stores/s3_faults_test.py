@@ -213,6 +213,15 @@ class LockedBucketTest(MockTest):
             self.assert_ok(self.store().call("check", "write"))
         self.assertEqual((self.server.counts["put"], self.server.counts["delete"]), (1, 0))
 
+    def test_a_probe_that_stays_does_not_prove_the_right_to_write(self):
+        self.server.versioned = True
+        for _ in range(2):
+            self.assert_ok(self.store().call("check", "write"))
+        self.assertEqual(self.server.uploads, {})
+        self.server.choose = lambda request: (
+            error(403, "AccessDenied") if request.kind in ("put", "begin") else None)
+        self.assert_error(self.store().call("check", "write"), "PERMISSION_DENIED")
+
     def test_the_check_passes_when_another_member_is_quicker(self):
         def other_member(request):
             if request.kind != "put":

@@ -34,7 +34,11 @@ class S3Store final : public ObjectStore {
     if (exists) {
       // An old probe may have a retired KMS key, so that refusal says nothing about new objects.
       absl::Status read = ReadAndRemoveProbe(probe);
-      if (LacksKmsKey(read)) return absl::OkStatus();
+      if (read.ok() || LacksKmsKey(read)) {
+        // A bucket with versions or locks keeps the probe, which other keys may have written.
+        absl::Status begun = TryUpload(&client_, KeyOf(".probe-upload"));
+        return absl::IsPermissionDenied(begun) ? begun : absl::OkStatus();
+      }
       // Not every server names the key as the cause. A new probe settles it.
       if (!absl::IsPermissionDenied(read)) return read;
     }

@@ -114,6 +114,18 @@ class Upload final : public ObjectWriter {
     return std::exchange(status_, absl::FailedPreconditionError("the writer has ended"));
   }
 
+  absl::Status Begin() {
+    return Call({.action = "s3:PutObject",
+                 .method = "POST",
+                 .key = key_,
+                 .query = {{"uploads", ""}},
+                 .headers = CreationHeaders()},
+                [this](HttpAnswer& answer) -> absl::Status {
+                  ETCDD_ASSIGN_OR_RETURN(id_, ParseUploadId(answer.body));
+                  return absl::OkStatus();
+                });
+  }
+
  private:
   // The ETag. A server that gives none has not stored the bytes, whatever its status says.
   absl::StatusOr<std::string> Put(const Query& query, const HttpHeaders& headers = {}) {
@@ -151,18 +163,6 @@ class Upload final : public ObjectWriter {
                     absl::FunctionRef<absl::Status(HttpAnswer&)> accept) {
     const absl::Status status = client_->Call(request, accept);
     return absl::IsNotFound(status) ? absl::UnavailableError(status.message()) : status;
-  }
-
-  absl::Status Begin() {
-    return Call({.action = "s3:PutObject",
-                 .method = "POST",
-                 .key = key_,
-                 .query = {{"uploads", ""}},
-                 .headers = CreationHeaders()},
-                [this](HttpAnswer& answer) -> absl::Status {
-                  ETCDD_ASSIGN_OR_RETURN(id_, ParseUploadId(answer.body));
-                  return absl::OkStatus();
-                });
   }
 
   absl::Status SendPart() {
@@ -224,6 +224,10 @@ absl::StatusOr<std::unique_ptr<ObjectReader>> NewDownload(BucketClient* client, 
 
 std::unique_ptr<ObjectWriter> NewUpload(BucketClient* client, std::string key) {
   return std::make_unique<Upload>(client, std::move(key));
+}
+
+absl::Status TryUpload(BucketClient* client, std::string key) {
+  return Upload(client, std::move(key)).Begin();
 }
 
 absl::Status AbortUpload(BucketClient* client, const std::string& key, const std::string& id) {

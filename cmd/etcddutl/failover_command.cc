@@ -13,6 +13,7 @@
 #include "cmd/etcddutl/terminal.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "server/backup/replay/next_revision.h"
+#include "server/base/disk/volume.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/daemon/archive_start.h"
@@ -59,7 +60,11 @@ absl::Status FailOverHere(const server::Config& config, server::FailoverRequest 
     std::puts(ForTerminal(line).c_str());
     std::fflush(stdout);
   };
-  return server::RunFailoverCommand(host, config, request, {memory, open_backend, print});
+  const auto wal_free_bytes = [path = server::DataDir(config.data_dir, config.wal_dir).WalDir()] {
+    return base::VolumeFreeBytes(path);
+  };
+  return server::RunFailoverCommand(host, config, request,
+                                    {memory, open_backend, print, wal_free_bytes});
 }
 
 absl::Status FailOver(const CLI::App& command, const FailoverFlags& flags) {

@@ -180,7 +180,7 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Give all members the same, and restart them one at a time."},
       {"standby_votes", kWarning, "The member has --standby, but it is a voter.",
        "After a failover or a promotion, remove the flag, unless you will fail back. To make it a "
-       "standby, wait until three other voters are ready, then replace it (docs/sites.md)."},
+       "standby once another voter serves, follow step 3 of \"Fail back\" in docs/sites.md."},
       {"cannot_rejoin", kWarning, "The member would not come back after the loss of its disk.",
        "Correct the flags that the detail names, and restart those members one at a time "
        "(docs/reference/by-hand.md, \"Enable `auto`\")."},

@@ -324,11 +324,10 @@ void EtcdServer::OnGone(raft::NodeId id) {
   if (!own_.stopped) own_.raft->ReportGone(id);
 }
 
-// The others send this member nothing more, so it may never apply its own removal.
+// The others send this member nothing more, so it may never apply its own removal. It does not
+// wait for other replies: after a failover, it would meanwhile acknowledge writes that are lost.
 void EtcdServer::OnRemovedByOthers() {
-  const bool has_replies =
-      own_.proposals->AnswerOwnRemoval() || own_.raft->node().committed() > applied_index();
-  has_replies ? OnSelfRemoved() : StopAsRemoved();
+  own_.proposals->AnswerOwnRemoval() ? OnSelfRemoved() : StopAsRemoved();
 }
 
 // --- Events of raft ------------------------------------------------------------------------------

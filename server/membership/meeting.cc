@@ -117,6 +117,7 @@ Verdict DecideMeeting(const Meeting& meeting) {
 }
 
 Verdict DecideOnUnlistedSender(const MeetingSide& own, bool sender_leads) {
+  if (IsChosen(own)) return Verdict::kServe;
   // A leader has a quorum that counts this member, and etcd exits beside one. Any other sender may
   // be a forgotten machine.
   const bool is_empty = own.history.origin == Origin::kCreatedEmpty && !own.has_writes;

@@ -207,6 +207,17 @@ class FailoverCommand {
                      plan.commit_index, ", that member has more writes"));
   }
 
+  // An operator who takes the error for a refusal might start this member beside its old cluster.
+  absl::Status WithEffect(const absl::Status& error) const {
+    const auto stored = ReadFailoverRecord(fs_, dir_).value_or(std::nullopt);
+    if (!stored.has_value() || stored->stage != FailoverRecord::Stage::kPrepared) return error;
+    return {error.code(),
+            absl::StrCat(error.message(), ". The failover has begun, and the next start of ",
+                         config_.name, " may complete it. Fix the cause, and repeat this command. ",
+                         "If the former cluster is to go on instead, keep this member stopped, ",
+                         "and replace it (docs/membership.md)")};
+  }
+
   absl::Status Write(FailoverRecord* record) {
     const MemoryBudget& memory = parts_.memory;
     ServerMetrics counts(&metrics_);
@@ -219,9 +230,10 @@ class FailoverCommand {
     member.log.backend_existed = storage.backend_existed();
     member.log.backend_path = storage.backend_path();
     member.log.wal.clock = &host_.clock();
+    member.log.wal.disk_free_bytes = parts_.wal_free_bytes;
     absl::Status written = WriteFailover(host_, config_, std::move(member), record);
     if (!absl::IsFailedPrecondition(written) || !record->removed_ids.contains(record->member_id)) {
-      return written;
+      return written.ok() ? written : WithEffect(written);
     }
     // The server's error names a flag that this command lacks.
     return absl::FailedPreconditionError(absl::StrCat(

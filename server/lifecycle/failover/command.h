@@ -20,6 +20,7 @@ struct FailoverCommandParts {
   MemoryBudget memory;
   BackendOpener open_backend;
   std::function<void(const std::string& line)> print;
+  std::function<uint64_t()> wal_free_bytes = nullptr;  // null: the WAL is preallocated in full
 };
 
 // Locks the directory meanwhile. A refusal is FailedPrecondition, and changes no file.

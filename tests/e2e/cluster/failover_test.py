@@ -12,15 +12,20 @@ import random
 import shutil
 import signal
 import socket
+import subprocess
 import sys
 import time
 import unittest
 
+import grpc
+
+import api
 import faulty_disk
 import released
 from archived import await_archived, restorable_by
 from auto_case import AutoCase, file_of, kill, launch, page, side_by_side, wipe
-from directories import digest
+from backup_case import utl_binary
+from directories import IS_ROOT, digest
 from doctor_case import utl
 
 SLOW = "--slow" in sys.argv
@@ -107,6 +112,56 @@ class CommandTest(FailoverCase):
         self.assertIn("would become", self.fail_over(fresh, "--ignore-archive", "--dry-run"))
         self.fail_over(fresh, "--ignore-archive")
         self.assert_serves_alone(fresh.launch(), had + 1 + 2 * BUMP)
+
+    def test_an_old_voter_that_replays_its_wal_takes_no_write_once_it_is_refused(self):
+        voter, standby = self.found(self.site(1))
+        client = self.client(voter)
+        for _ in range(10):
+            for put in [client.Put.future(api.PutRequest(key=b"k", value=bytes(2000)))
+                        for _ in range(300)]:
+                put.result()
+        self.write(voter, standby)
+        kill(voter, standby)
+        self.fail_over(standby)
+        saved = shutil.copytree(voter.data_dir, f"{voter.scratch}/saved")
+        for _ in range(4):  # the refusal must come during the replay
+            self.write(standby.launch())
+            voter.launch()
+            self.until("the refusal", lambda: "rejected" in standby.log_text())
+            while "server error" not in voter.log_text():
+                with api.Client(voter.endpoint, timeout_seconds=0.3) as late:
+                    self.assertRaises(grpc.RpcError, late.put, b"lost", b"v")
+            kill(voter, standby)
+            shutil.rmtree(voter.data_dir)
+            shutil.copytree(saved, voter.data_dir)
+
+    def test_an_error_says_that_the_failover_has_begun(self):
+        voter, standby = members = self.found(self.site(1))
+        had = self.write(*members)
+        kill(voter, standby)
+        obstacle = pathlib.Path(standby.data_dir, "member/snap/etcdd.bootstrap.tmp")
+        obstacle.mkdir()
+        self.assertIn("The failover has begun", self.fail_over(standby, code=1))
+        obstacle.rmdir()
+        self.fail_over(standby)
+        self.assert_serves_alone(standby.launch(), had + BUMP)
+
+    @unittest.skipUnless(IS_ROOT, "gives the archive to another user")
+    def test_root_reads_an_archive_that_refuses_it_as_with_root_squash(self):
+        voter, stale = self.found(self.site(1, has_archive=True))
+        self.write(voter, stale)
+        stale.kill()
+        await_archived(restorable_by(voter), self.write(voter))
+        voter.kill()
+        archive = f"{voter.scratch}/archive"
+        subprocess.run(["chown", "-R", "65534:65534", archive], check=True)
+        os.chmod(os.path.dirname(archive), 0o755)
+        squashed = ["setpriv", "--bounding-set=-dac_override,-dac_read_search", utl_binary()]
+        said = subprocess.check_output(
+            [*squashed, "failover", "--dry-run", "--", *stale.command()[1:]], text=True)
+        self.assertIn("most writes: the archive", said)
+        subprocess.run([*squashed, "backup", "verify", f"file://{archive}"],
+                       check=True, stdout=subprocess.DEVNULL)
 
     def test_a_removed_member_stays_out_until_the_operator_takes_the_failover_back(self):
         voter, standby = members = self.found(self.site(1))

@@ -52,7 +52,11 @@ const char* Broken(const MeetingSide& own, const MeetingSide& other, bool expect
 }
 
 TEST(MeetingTest, AnUnlistedSenderStopsAMemberWithWritesOnlyIfItLeads) {
-  for (const Origin origin : {kUnknown, kCreatedEmpty, kRestored, kFailedOver, kForced}) {
+  for (const Origin chosen : {kRestored, kFailedOver, kForced}) {
+    EXPECT_EQ(DecideOnUnlistedSender({.history = {.origin = chosen}}, /*sender_leads=*/true),
+              kServe);
+  }
+  for (const Origin origin : {kUnknown, kCreatedEmpty}) {
     const MeetingSide own{.history = {.origin = origin}};
     EXPECT_EQ(DecideOnUnlistedSender(own, /*sender_leads=*/true), kYield);
     EXPECT_EQ(DecideOnUnlistedSender(own, /*sender_leads=*/false), kServe);

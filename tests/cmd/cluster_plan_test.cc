@@ -491,6 +491,14 @@ TEST(ClusterPlanTest, OnlyAFlagStartsMembersWhileAMachineIsOutOfReach) {
   }
 }
 
+TEST(ClusterPlanTest, ARefusalNamesEachMachineThatIsOutOfReach) {
+  Facts facts = StoppedMemberAndLostMachine();
+  Machine& other = facts.machines.emplace_back(facts.machines[1]);
+  other.name = other.peer_url = "m5";
+  EXPECT_TRUE(NextStep(facts, {}).text.starts_with("cannot reach m4: no route"));
+  EXPECT_TRUE(NextStep(facts, {}).text.ends_with("\ncannot reach m5: no route"));
+}
+
 TEST(ClusterPlanTest, NoFlagStartsAMemberThatAFailoverHasRemoved) {
   Facts facts = StoppedMemberAndLostMachine();
   Machine survivor = facts.machines[0];
@@ -500,6 +508,36 @@ TEST(ClusterPlanTest, NoFlagStartsAMemberThatAFailoverHasRemoved) {
   facts.machines[0].is_left_behind = true;
   facts.machines.push_back(survivor);
   for (const Step& step : Plan(facts, {.unreachable = true})) EXPECT_NE(step.peer_url, "m1");
+}
+
+Facts ServingVoterAndStandby() {
+  Facts facts = StoppedMemberAndLostMachine();
+  facts.has_quorum = true;
+  for (Machine& m : facts.machines) {
+    m.fault.clear();
+    m.is_installed = m.has_data = true;
+    m.service = Service::kReady;
+  }
+  facts.machines[0].role = Role::kVoter;
+  facts.machines[0].serves = facts.machines[1].is_standby = true;
+  facts.machines[1].role = Role::kLearner;
+  return facts;
+}
+
+TEST(ClusterPlanTest, AStandbyWithoutALeaderDoesNotMatch) {
+  Facts facts = ServingVoterAndStandby();
+  EXPECT_EQ(NextStep(facts, {}).action, Action::kDone);
+  facts.machines[1].lacks_leader = true;
+  EXPECT_EQ(NextStep(facts, {}).text, "Wait until m4 serves");
+}
+
+TEST(ClusterPlanTest, AMemberThatHasFailedOverDoesNotStartWhileItsOldClusterServes) {
+  Facts facts = ServingVoterAndStandby();
+  facts.machines[1].service = Service::kStopped;
+  facts.machines[1].has_failed_over = true;
+  EXPECT_EQ(NextStep(facts, {}).action, Action::kStart);
+  facts.machines[0].is_left_behind = true;
+  EXPECT_TRUE(NextStep(facts, {}).text.starts_with("m4 has failed over"));
 }
 
 TEST(ClusterPlanTest, OnlyAFlagStartsADisabledMemberWhileTheDataOfAnotherIsMissing) {

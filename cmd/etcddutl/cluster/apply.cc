@@ -171,7 +171,8 @@ class Applier {
     if (!awaits_quorum) {
       return fleet_.Failure(
           reading.HostAt(step.peer_url),
-          absl::StrCat(cause, waited, ". If it needs more time, run the command again"));
+          absl::StrCat(cause, waited, ". If it needs more time, run the command again. ",
+                       "Otherwise see `etcddutl doctor`"));
     }
     const std::vector<Machine>& machines = reading.facts.machines;
     if (std::ranges::any_of(machines, &Machine::has_leader)) {
@@ -314,13 +315,18 @@ class Applier {
                        "still have the secrets. Wipe it, or rotate the peer secret ",
                        "(docs/security.md)"));
     }
+    const auto has_restore = [](const Host& host) { return host.probe.Has(".restore"); };
+    if (!options_.is_dry_run && std::ranges::any_of(reading.hosts, has_restore)) {
+      Say("Warning: this ends an interrupted restore, which had taken effect. Do not repeat that "
+          "`etcddutl cluster restore`: it would restore again, and lose the later writes");
+    }
     for (size_t i = 0; i < reading.hosts.size(); ++i) {
       const Machine& m = reading.facts.machines[i];
       const Host& host = reading.hosts[i];
       if (options_.is_dry_run || !m.is_installed) continue;
       absl::Status done;
       // Otherwise the next restore would only finish the last one.
-      if (host.probe.Has(".restore")) done = Call(host, {"forget_restore"});
+      if (has_restore(host)) done = Call(host, {"forget_restore"});
       if (done.ok() && host.probe.FileText(kAppliedLog) != reading.facts.changes) {
         done = Call(host, {"record_applied", reading.facts.changes});
       }
@@ -344,8 +350,13 @@ class Applier {
                        ". All other steps are done. See `etcddutl doctor`",
                        may_be_slow ? ", or repeat the command with a longer --timeout" : ""));
     }
-    Say(has_changed_ ? "The machines match the directory"
-                     : "The machines match the directory. Nothing was changed");
+    std::string result = "The machines match the directory";
+    for (const Machine& m : reading.facts.machines) {
+      if (!m.is_standby || m.role != Role::kVoter) continue;
+      Say(absl::StrCat("Warning: ", m.name, " is a standby, but votes. ", kHowToStopVoting));
+      result = "All other steps are done";
+    }
+    Say(has_changed_ ? result : result + ". Nothing was changed");
     return absl::OkStatus();
   }
 

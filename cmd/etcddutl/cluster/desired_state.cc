@@ -96,7 +96,8 @@ absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& dire
     member.was_added = !change.empty() && change.mapped().is_addition;
     state.members.push_back(std::move(member));
   }
-  state.has_ca_key = directory.Has(base::JoinPath(init::kCaFolder, init::kCaKey));
+  state.has_ca_key = directory.Has(base::JoinPath(init::kCaFolder, init::kCaKey)) ||
+                     directory.NewestCa().ok();  // a rebuilt directory has only the next key
   for (const auto& [peer_url, change] : changes) {
     const auto url = server::ParseUrl(peer_url);
     const auto host = init::ParseHost(url.ok() ? url->host : "");

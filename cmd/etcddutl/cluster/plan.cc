@@ -4,6 +4,7 @@
 #include <functional>
 #include <tuple>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 
@@ -76,8 +77,11 @@ class Planner {
          {&Planner::Add, &Planner::Enable, &Planner::Settle, &Planner::Remove, &Planner::Restart}) {
       if (const MaybeStep step = (this->*stage)()) return *step;
     }
-    const Machine* const unreached = FindUnreached();
-    return unreached != nullptr ? Unreached(*unreached) : Step();
+    if (const Machine* m = FindUnreached()) return Unreached(*m);
+    // A standby that is cut off holds up no other step.
+    const Machine* const cut_off = Find(members_, &Machine::IsCutOffStandby);
+    if (cut_off == nullptr) return {};
+    return Do(Action::kWait, *cut_off, "Wait until ", cut_off->name, " serves");
   }
 
  private:
@@ -232,6 +236,9 @@ class Planner {
     for (const Machine* m : members_) {
       if (!m->IsReached() || !NeedsStart(*m)) continue;
       if (m->role == Role::kNone && HasOwnData(*m)) continue;
+      if (WouldStopServingMembers(*m, facts_)) {
+        return Do(Action::kRefuse, *m, m->name, " ", kWouldStopOthers);
+      }
       if (m->is_installed) return Start(*m);
       if (m->role != Role::kNone || m->was_added || m->is_in_settings) {
         return IfQuorumIsHeld(Start(*m));
@@ -354,6 +361,7 @@ void AssumeSettled(Machine& m) {
   m.service = Service::kReady;
   m.serves = IsVoter(m);
   m.has_data = true;
+  m.lacks_leader = false;
 }
 
 void AssumeSuccess(Action action, Machine& m, Facts& facts) {
@@ -411,12 +419,27 @@ std::optional<std::string> FindObjection(const Facts& facts) {
          "one member in the directory until the new ones have joined";
 }
 
+bool WouldStopServingMembers(const Machine& m, const Facts& facts) {
+  return m.has_failed_over && std::ranges::any_of(facts.machines, [](const Machine& other) {
+           return other.serves && other.is_left_behind;
+         });
+}
+
 std::string MissingFilesText(const Machine& m) {
   return absl::StrCat(m.name, " (", m.address, ") would not start again, because it lacks ",
                       m.missing_files, ". Put that back");
 }
 
-Step NextStep(const Facts& facts, Allowances allows) { return Planner(facts, allows).Next(); }
+Step NextStep(const Facts& facts, Allowances allows) {
+  Step step = Planner(facts, allows).Next();
+  // An operator who knows of one lost machine must not overlook another that has missed this run.
+  for (const Machine& m : facts.machines) {
+    if (step.action != Action::kRefuse || m.is_removed || m.IsReached()) continue;
+    const std::string text = Unreached(m).text;
+    if (!absl::StrContains(step.text, text)) absl::StrAppend(&step.text, "\n", text);
+  }
+  return step;
+}
 
 std::vector<Step> Plan(Facts facts, Allowances allows) {
   std::vector<Step> steps;

@@ -46,8 +46,9 @@ struct Machine {
   bool has_more_certificates = false;  // of clients, from another copy of the directory
   bool lacks_revocations = false;
   bool has_outdated_list =
-      false;  // its folder lacks revocations of the directory, as after a merge
-  bool has_leader = false;
+      false;                // its folder lacks revocations of the directory, as after a merge
+  bool has_leader = false;  // if its metrics cannot be read, this and the next are false
+  bool lacks_leader = false;
   bool awaits_restore = false;
   bool is_in_settings = false;  // an installed member lists it
 
@@ -60,6 +61,7 @@ struct Machine {
   bool leads = false;
 
   bool IsReached() const { return fault.empty(); }
+  bool IsCutOffStandby() const { return role == Role::kLearner && is_standby && lacks_leader; }
   // Whether it has the role that the directory gives it, and works in it.
   bool IsSettled() const;
 };
@@ -119,8 +121,18 @@ inline constexpr char kMayHaveFailedOver[] =
 // Why nothing may be changed: the directory is not the newest of this cluster.
 std::optional<std::string> FindObjection(const Facts& facts);
 
+// After a rehearsed or mistaken failover whose data was not set aside.
+bool WouldStopServingMembers(const Machine& m, const Facts& facts);
+inline constexpr char kWouldStopOthers[] =
+    "has failed over, so its start would stop the members that still serve. To keep them, replace "
+    "it as docs/membership.md shows";
+
 // Requires: Machine::missing_files is not empty.
 std::string MissingFilesText(const Machine& m);
+
+// For a standby that votes. With one other voter, its replacement would lose the quorum.
+inline constexpr char kHowToStopVoting[] =
+    "Once another voter serves, follow step 3 of \"Fail back\" in docs/sites.md";
 
 // Read the facts again after each step.
 Step NextStep(const Facts& facts, Allowances allows);

@@ -355,6 +355,7 @@ void Probe::Describe(const DesiredMember& member, const DesiredState& desired,
   m.has_data = Has("data");
   m.has_copied_secrets = !CopiedFolders(desired.token).empty();
   m.has_leader = m.is_installed && Has("leader");
+  m.lacks_leader = m.is_installed && Has("no-leader");
   m.awaits_restore = Has(".restore") && !FileText(".restore").ends_with(kRestoredLine);
 }
 

@@ -100,6 +100,7 @@ probe() {
   # In a container, root may lack the right to read the link.
   if [ -d "${running%/exe}" ]; then
     metrics "$4" | sed -nE 's/^etcd_server_has_leader 1$/leader/p
+      s/^etcd_server_has_leader 0$/no-leader/p
       s/^etcd_debugging_mvcc_current_revision/revision/p
       s/^etcdd_build_info\{version="(.*)"\} 1$/running-version \1/p'
   fi
@@ -189,6 +190,7 @@ END
 enable_member() {
   rm -f $start_guard
   systemctl enable etcdd
+  sync "${start_guard%/*}" $units/*.wants 2>/dev/null || true
 }
 
 start_member() {

@@ -55,6 +55,8 @@ std::string RequestLine(const std::vector<std::string>& words) {
 RemoteShell::RemoteShell(std::string destination, absl::Duration timeout)
     : destination_(std::move(destination)), timeout_(timeout) {
   status_ = LogIn();
+  // It may still ask a question, and would take the answer that is meant for the next machine.
+  if (!status_.ok()) EndSsh(/*grace=*/absl::Seconds(1));
 }
 
 RemoteShell::~RemoteShell() {
@@ -62,9 +64,20 @@ RemoteShell::~RemoteShell() {
   if (heartbeats_.joinable()) heartbeats_.join();
   // The wait lets the next command find the machine cleaned up and unlocked.
   if (status_.ok()) Exchange("exit\n", kGoodbyeMax, [] { return false; }).IgnoreError();
-  if (ssh_ == 0) return;
-  kill(ssh_, SIGKILL);
-  waitpid(ssh_, nullptr, 0);
+  EndSsh(/*grace=*/absl::ZeroDuration());
+}
+
+// On SIGTERM, an ssh that asks for a password gives the terminal its echo back.
+void RemoteShell::EndSsh(absl::Duration grace) {
+  const pid_t ssh = std::exchange(ssh_, 0);
+  if (ssh == 0) return;
+  kill(ssh, SIGTERM);
+  for (const absl::Duration end = clock_->Monotonic() + grace; clock_->Monotonic() < end;) {
+    if (waitpid(ssh, nullptr, WNOHANG) != 0) return;
+    poll(nullptr, 0, kPollMilliseconds);
+  }
+  kill(ssh, SIGKILL);
+  waitpid(ssh, nullptr, 0);
 }
 
 absl::Status RemoteShell::LogIn() {

@@ -55,6 +55,7 @@ class RemoteShell {
 
  private:
   absl::Status LogIn();
+  void EndSsh(absl::Duration grace);
   void SendHeartbeats(absl::Duration interval);
   absl::StatusOr<std::string> Request(const std::vector<std::string>& words,
                                       absl::Duration timeout);

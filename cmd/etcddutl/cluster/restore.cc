@@ -490,7 +490,7 @@ class Restorer {
     for (const Machine& m : reading_.facts.machines) {
       if (!m.is_standby || m.role != Role::kVoter) continue;
       Say(absl::StrCat("Warning: the backup does not have the standby ", m.name, ", so it votes. ",
-                       "Replace it as docs/membership.md shows"));
+                       kHowToStopVoting));
     }
     Say("The cluster serves " + state);
     const std::string& settings = hosts_[0]->desired.folder.at(init::kMemberSettings);

@@ -357,6 +357,7 @@ stop_for_restore() {
   fingerprint >"$stage/stopped.new"
   sync "$stage/stopped.new"
   mv -f "$stage/stopped.new" "$stage/stopped"
+  sync "$stage"
 }
 
 # can_rename FILE DIRECTORY. If not, mv would copy without a sync. A link fails for the same causes,

@@ -26,7 +26,7 @@ const char* RoleText(const Machine& m, const Facts& facts) {
   return "none";
 }
 
-std::vector<std::string> DifferencesOf(const Machine& m, const Host& host,
+std::vector<std::string> DifferencesOf(const Machine& m, const Facts& facts, const Host& host,
                                        const BackupCheck& backup) {
   if (m.is_removed) {
     if (m.role != Role::kNone) return {"is removed, but still a member"};
@@ -39,6 +39,8 @@ std::vector<std::string> DifferencesOf(const Machine& m, const Host& host,
   std::vector<std::string> all;
   if (!m.IsSettled())
     all.emplace_back(m.service == Service::kStopped ? "is stopped" : "does not serve");
+  if (m.IsCutOffStandby()) all.emplace_back("has no leader");
+  if (WouldStopServingMembers(m, facts)) all.emplace_back(kWouldStopOthers);
   if (m.is_standby && m.role == Role::kVoter) all.emplace_back("is a standby, but votes");
   if (!m.stale_files.empty()) all.push_back("has another " + m.stale_files);
   if (m.lacks_revocations) all.emplace_back("has another clients.crl");
@@ -74,7 +76,7 @@ absl::Status PrintStatus(const Options& options, bool is_json) {
   for (size_t i = 0; i < facts.machines.size(); ++i) {
     const Machine& m = facts.machines[i];
     const Host& host = reading.hosts[i];
-    const std::vector<std::string> differences = DifferencesOf(m, host, backups[i]);
+    const std::vector<std::string> differences = DifferencesOf(m, facts, host, backups[i]);
     if (m.is_removed && differences.empty()) continue;
     if (!differences.empty()) problems.push_back(m.name + " differs from the directory");
     const std::string version = host.probe.Value("version");

@@ -361,9 +361,12 @@ check_kind_of_package() {
       ! grep -qs ^ExecStart=/usr/local/ $units/etcdd.service ||
         fail "this machine has etcdd from a tarball. Give a tarball, not a package."
       runs=$(systemctl show --property ExecStart etcdd | grep -oE '[^ =]*/bin/etcdd ' | head -n 1)
-      case $runs in '' | '/usr/bin/etcdd ' | '/bin/etcdd ') ;; *)
-        fail "the service runs ${runs% }, and the package installs /usr/bin/etcdd." \
-          "Remove the unit or drop-in that says so; \`systemctl cat etcdd\` shows it."
+      runs=${runs% }
+      # A link or a script may lead to the package's program.
+      case $(readlink -m -- "${runs:-/usr/bin/etcdd}") in /usr/bin/etcdd | /bin/etcdd) ;; *)
+        head -c 2 -- "$runs" 2>/dev/null | grep -q '#!' ||
+          fail "the service runs $runs, and the package installs /usr/bin/etcdd." \
+            "Remove the unit or drop-in that says so; \`systemctl cat etcdd\` shows it."
         ;;
       esac
       # apt says what is wrong with a file that is no package.

@@ -201,7 +201,9 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk, m1 = self.create(1, "--backup-url file:///mnt/backups/etcd")
         m1.do("systemctl disable etcdd && chmod 600 /etc/etcdd/server.key")
         self.fails("etcddutl cluster status", "after a reboot", "server.key")
+        self.wrap_program(m1, "sync", 'echo "$@" >>/run/synced')
         self.assertIn("Enable the service of m1 for the next boot (10.0.0.1)", desk.do(APPLY))
+        self.assertIn(".wants", m1.do("cat /run/synced"))
         desk.do("etcddutl cluster status")
 
         m1.do("openssl rand -hex 32 >/etc/jwt.key")
@@ -476,6 +478,13 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         self.assertIn("Dry run", self.desk.do(APPLY + " --dry-run"))
         m1.insist("etcdctl put greeting hello")
         self.fails(APPLY, "has a member of another cluster")
+
+    def test_a_login_that_is_given_up_leaves_the_terminal_before_the_next_begins(self):
+        self.desk = self.machine("desk")
+        self.desk.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2")
+        self.wrap_ssh("trap 'echo $1 >>ended; exit' TERM; while :; do sleep 0.1; done")
+        self.fails("etcddutl cluster status --timeout 4s", "has not answered")
+        self.assertRegex(self.desk.do("cat ended"), "10.0.0.[12]")
 
     def test_real_ssh_and_sudo(self):
         desk, m1 = self.machine("desk"), self.machine("m1")

@@ -228,6 +228,13 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         desk.do(APPLY + " --package etcdd.deb")
         self.assert_all_have("second")
 
+        # This time `apply` comes before the repeated command.
+        self.wrap_program(m1, "systemctl", FAILS)
+        m1.write("/run/fails", "enable*")
+        self.fails(restore, "repeat the same command")
+        m1.do("rm /run/fails")
+        self.assertIn("Do not repeat that `etcddutl cluster restore`", desk.do(APPLY))
+
     def test_old_data_that_was_moved_by_hand(self):
         desk, m1 = self.create(1)
         desk.do(SAVE)

@@ -46,7 +46,10 @@ class SitesPageTest(reader.PageTest):
         for m in voters:
             set_aside, *start = self.changed("Fail back", "m1", m.name)
             self.follow(set_aside, desk)
-        self.follow(start + linked("docs/membership.md", "Replace a member", "m3"), desk)
+        self.follow(start, desk)
+        self.assertRegex(desk.do("etcddutl cluster apply"),
+                         "m4 is a standby, but votes.*\nAll other steps are done")
+        self.follow(linked("docs/membership.md", "Replace a member", "m3"), desk)
         self.await_standby(desk)
         self.assert_value(desk, "greeting", "hello")
         self.assert_value(desk, "site", "b")

@@ -62,7 +62,7 @@ class TlsClusterPageTest(reader.PageTest):
     def test_a_revocation_outlives_the_directory(self):
         desk, machines = self.desk, self.fresh_machines(3)
         self.run_printed_step("etcddutl init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3")
-        desk.do("etcddutl init client app && cp -r cluster old")
+        desk.do("etcddutl init client app && etcddutl init client web && cp -r cluster old")
         before = [m.servers() for m in machines]
         self.run_printed_step("etcddutl init revoke app")
         desk.do("rm -r cluster")
@@ -70,6 +70,7 @@ class TlsClusterPageTest(reader.PageTest):
             self.follow(self.changed("Rebuild a lost directory", "m1", m.name)[:3], desk)
         self.follow(self.below("Rebuild a lost directory")[3:], desk)
         self.assertEqual([m.servers() for m in machines], before)
+        desk.do("etcddutl init revoke web")  # only the machines have known it
         desk.do("sed -i /CRL_FILE/d cluster/m1/etcdd.env")
         self.assert_refused(desk, "etcddutl cluster apply", "revoked clients in")
         ask = _CURL + "https://10.0.0.1:2379/version"

@@ -129,7 +129,9 @@ class PackageTest(case.ClusterTest):
                         f"sed -i s,/usr/bin/,/usr/local/bin/, {unit} && systemctl daemon-reload")
         self.assertIn("the service runs /usr/local/bin/etcdd",
                       self.on_machine(f"! {install} /packages/etcdd.deb 2>&1"))
-        self.on_machine(f"rm {unit}")
+        self.on_machine("printf '#!/bin/sh\\nexec /usr/bin/etcdd\\n' >/usr/local/bin/etcdd && "
+                        f"chmod +x /usr/local/bin/etcdd && {install} /packages/etcdd.deb")
+        self.on_machine(f"rm {unit} /usr/local/bin/etcdd && systemctl daemon-reload")
 
         # A member whose stop has failed.
         self.on_machine("mkdir -p /run/systemd/system/etcdd.service.d && cd $_ && "

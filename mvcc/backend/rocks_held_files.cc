@@ -315,7 +315,7 @@ class Files final : public rocksdb::FileSystem {
   IOStatus Open(const std::string& path, int flags, std::unique_ptr<Interface>* file) {
     const int fd = held_->Open(path, flags);
     *file = fd < 0 ? nullptr : std::make_unique<Kind>(OpenFile(fd, path));
-    return StatusOf(fd, "open", path);
+    return StatusOf(fd, (flags & O_CREAT) != 0 ? "create" : "open", path);
   }
   IOStatus OpenToAppend(const std::string& path, int flags,
                         std::unique_ptr<rocksdb::FSWritableFile>* file) {

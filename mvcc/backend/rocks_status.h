@@ -13,15 +13,16 @@
 namespace etcdd::mvcc {
 
 // A block that the disk cannot read, or a file of the store that is gone: as damaged as one whose
-// checksum is wrong. RocksDB names the former in its text only. A failed write or sync damages
-// nothing that was stored, and may hit all members of one storage at once.
+// checksum is wrong. RocksDB names the former in its text only. A failed change damages nothing
+// that was stored, and may hit all members of one storage at once.
 inline bool IsLost(const rocksdb::Status& status) {
   if (!status.IsIOError() || status.IsPathNotFound()) return status.IsPathNotFound();
   const std::string text = status.ToString();
-  for (const char* const act : {"create", "write", "fdatasync", "fsync", "close", "rename"}) {
-    if (text.starts_with(absl::StrCat("IO error: ", act, " "))) return false;
-  }
-  return absl::StrContains(text, "Input/output error");
+  const auto failed = [&text](const char* act) {
+    return absl::StrContains(text, absl::StrCat("IO error: ", act, " "));
+  };
+  return absl::StrContains(text, "Input/output error") &&
+         (failed("read") || failed("open") || failed("stat") || failed("list"));
 }
 
 inline absl::Status ToStatus(std::string_view what, const rocksdb::Status& status) {

@@ -119,7 +119,8 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Clients make garbage faster than the database removes it, so the member slows puts.",
        "Write less, or give the member a faster or larger disk, or raise --quota-backend-bytes."},
       {"member_behind", kWarning, "The member has not applied what was committed seconds ago.",
-       "After a start it catches up by itself. If not, check its disk and its network."},
+       "After a start it catches up by itself. If not, check its disk's speed and free space, and "
+       "its network."},
       {"learner_waits", kWarning, "The member is a learner, and has not got its vote yet.",
        "Start the members of its --initial-cluster, or let it catch up."},
       {"requests_time_out", kWarning, "Requests through this member time out.",

@@ -19,6 +19,12 @@ namespace etcdd::server {
 
 // A field keeps its default if the member has not reported it.
 struct MemberFacts {
+  bool IsShortOfSpace() const {
+    return disk_is_almost_full || disk_is_out_of_space || disk_is_full;
+  }
+  // It may need a snapshot, for which its disk has no room.
+  bool MayNotCatchUp() const { return is_behind && IsShortOfSpace(); }
+
   uint64_t id = 0;
   bool is_learner = false;
   bool is_reachable = false;      // it has answered the member that asked

@@ -145,18 +145,16 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
 
 void EtcdServer::MakeClusterParts() {
   own_.members = std::make_unique<Members>(
-      Members::Parts{.strand = parts_.strand,
-                     .clock = parts_.clock,
-                     .cluster = &own_.state->cluster(),
-                     .network = &own_.network,
-                     .metrics = own_.metrics,
-                     .member = this,
-                     .standbys = [this] { return UncountedLearners(); },
-                     .cannot_catch_up =
-                         [this](uint64_t id) {
-                           const MemberFacts& member = own_.overview->facts().Of(id);
-                           return member.disk_is_full && member.is_behind;
-                         }},
+      Members::Parts{
+          .strand = parts_.strand,
+          .clock = parts_.clock,
+          .cluster = &own_.state->cluster(),
+          .network = &own_.network,
+          .metrics = own_.metrics,
+          .member = this,
+          .standbys = [this] { return UncountedLearners(); },
+          .cannot_catch_up =
+              [this](uint64_t id) { return own_.overview->facts().Of(id).MayNotCatchUp(); }},
       Members::Options{.name = options_.name,
                        .client_urls = options_.client_urls,
                        .strict_reconfig_check = options_.strict_reconfig_check,

@@ -23,7 +23,7 @@ struct Connections {
   absl::Duration now;
   // Since when a member has been reachable; nullopt: it is not. Not asked for the local member.
   absl::FunctionRef<std::optional<absl::Duration>(uint64_t id)> active_since;
-  // Its disk is full, and it is behind: it stays connected, but no quorum that needs it commits.
+  // It is behind and short of space: it stays connected, but a quorum that needs it may not commit.
   absl::FunctionRef<bool(uint64_t id)> cannot_catch_up;
 };
 

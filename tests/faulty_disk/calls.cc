@@ -230,6 +230,10 @@ int statfs(const char* path, struct statfs* found) noexcept {
 }
 int fsync(int fd) { return Sync(fd); }
 int fdatasync(int fd) { return Sync(fd); }
+int sync_file_range(int fd, off_t offset, off_t size, unsigned flags) {
+  return OnDisk("writeback", fd,
+                [&](auto) { return REAL(sync_file_range)(fd, offset, size, flags); });
+}
 int mkdirat(int directory, const char* name, mode_t mode) noexcept {
   return OnDisk("mkdir", NameIn{directory, name},
                 [&](auto) { return REAL(mkdirat)(directory, name, mode); });

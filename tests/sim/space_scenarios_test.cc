@@ -248,6 +248,21 @@ TEST_F(SpaceScenario, NoRemovalMakesTheQuorumNeedAFullMemberThatIsBehind) {
   Finish();
 }
 
+TEST_F(SpaceScenario, NorOneThatIsBehindWithLittleSpaceLeft) {
+  Start(3, LongLogs);
+  SimMember* const tight = Follower(0);
+  SimMember* const other = Follower(1);
+  tight->disk().Limit(UINT64_MAX, 2 << 20);
+  RunFor(absl::Seconds(1));
+  SlowDisk(tight, absl::Seconds(30));
+  Put(other, "k", "v");
+  RunFor(absl::Seconds(15));
+  EXPECT_EQ(Remove(Leader(), IdOf(other)).message(), "etcdserver: unhealthy cluster");
+  SlowDisk(tight, absl::ZeroDuration());
+  tight->disk().Repair();
+  Finish();
+}
+
 TEST_F(SpaceScenario, APutThatWaitsForAFullDiskIsSentElsewhere) {
   for (const bool leads : {false, true}) {
     Start(3, LongLogs);

@@ -122,12 +122,11 @@ VoterFacts SummarizeVoters(const ClusterFacts& cluster, uint64_t own_id) {
     const bool is_out_of_space = each.disk_is_out_of_space || each.disk_is_full;
     reachable += each.is_reachable ? 1 : 0;
     out_of_space += is_out_of_space ? 1 : 0;
-    const bool is_almost_full = is_out_of_space || each.disk_is_almost_full;
-    almost_full += is_almost_full ? 1 : 0;
+    almost_full += each.IsShortOfSpace() ? 1 : 0;
     voters.other_takes_deletes |= each.id != own_id && each.takes_deletes;
     if (each.id == own_id) {
       own_vote = 1;
-    } else if (each.is_reachable && !each.disk_is_full && !(is_almost_full && each.is_behind)) {
+    } else if (each.is_reachable && !each.disk_is_full && !each.MayNotCatchUp()) {
       ++storing;
       voters.has_voter_with_space |=
           !each.disk_is_out_of_space && !each.cannot_serve && !each.is_behind;

@@ -164,10 +164,12 @@ class DiskFaultsTest(case.ProcessesTest):
         disk = FaultyDisk(m)
         cluster.start()
         client = self.client(other)
-        for act in "create", "write", "sync":
+        # The error of a large file comes before its sync.
+        for act, kind, size in [("create", "sst", 1), ("write", "sst", 1), ("sync", "sst", 1),
+                                ("writeback", "blob", 1 << 20)]:
             m.terminate()
-            disk.launch(Fault(faulty_disk.ERROR, f"{act} ./data/member/snap/etcdd.db/N.sst", 3))
-            self.until("the fault", lambda: client.put(b"k", b"v") and disk.struck())
+            disk.launch(Fault(faulty_disk.ERROR, f"{act} ./data/member/snap/etcdd.db/N.{kind}", 3))
+            self.until("the fault", lambda: client.put(b"k", os.urandom(size)) and disk.struck())
             self.until("its answer", lambda: not m.alive() or "is damaged" in m.log_text())
             self.assertNotIn("is damaged", m.log_text())
 

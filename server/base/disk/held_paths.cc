@@ -86,6 +86,22 @@ int RepeatAsOwner(int directory, absl::FunctionRef<int()> call) {
   return result;
 }
 
+int OpenDirectory(int above, const std::string& name) {
+  return OpenAt(above, name.c_str(), O_PATH | O_DIRECTORY);
+}
+
+// The deepest folder that root can find is the one that refuses it.
+int OpenDirectoryAsRootOrOwner(int above, const std::string& name) {
+  const int opened = OpenDirectory(above, name);
+  for (size_t end = name.size(); opened == -EACCES && end-- > 1;) {
+    if (name[end] != '/') continue;
+    const Descriptor folder(OpenDirectory(above, name.substr(0, end)));
+    if (folder.get() < 0) continue;
+    return RepeatAsOwner(folder.get(), [&] { return OpenDirectory(above, name); });
+  }
+  return opened;
+}
+
 bool IsEmptyAndOfRoot(int directory) {
   struct stat info {};
   std::vector<std::string> names;
@@ -333,8 +349,8 @@ std::shared_ptr<const Descriptor> HeldPaths::FindDirectory(std::string_view path
 }
 
 int HeldPaths::HoldDirectory(std::string_view path, int above, const std::string& name) {
-  const auto fd =
-      std::make_shared<const Descriptor>(OpenAt(above, name.c_str(), O_PATH | O_DIRECTORY));
+  const auto fd = std::make_shared<const Descriptor>(
+      may_act_as_owner_ ? OpenDirectoryAsRootOrOwner(above, name) : OpenDirectory(above, name));
   if (fd->get() < 0) return fd->get();
   struct stat info {};
   if (fstat(fd->get(), &info) != 0) return -errno;

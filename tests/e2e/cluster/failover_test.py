@@ -160,7 +160,11 @@ class CommandTest(FailoverCase):
         said = subprocess.check_output(
             [*squashed, "failover", "--dry-run", "--", *stale.command()[1:]], text=True)
         self.assertIn("most writes: the archive", said)
-        subprocess.run([*squashed, "backup", "verify", f"file://{archive}"],
+        closed = pathlib.Path(voter.scratch, "closed")
+        closed.mkdir(mode=0o700)
+        os.chown(closed, 65534, 65534)
+        os.rename(archive, closed / "archive")
+        subprocess.run([*squashed, "backup", "verify", f"file://{closed}/archive"],
                        check=True, stdout=subprocess.DEVNULL)
 
     def test_a_removed_member_stays_out_until_the_operator_takes_the_failover_back(self):

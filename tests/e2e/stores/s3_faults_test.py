@@ -222,6 +222,22 @@ class LockedBucketTest(MockTest):
             error(403, "AccessDenied") if request.kind in ("put", "begin") else None)
         self.assert_error(self.store().call("check", "write"), "PERMISSION_DENIED")
 
+    def test_the_check_needs_no_multipart_upload(self):
+        self.server.versioned = True
+        self.server.choose = lambda request: (
+            error(403, "AccessDenied") if request.kind == "begin" else None)
+        for _ in range(2):
+            self.assert_ok(self.store().call("check", "write"))
+
+    def test_checks_that_cannot_abort_leave_one_upload(self):
+        self.server.versioned = True
+        self.server.choose = lambda request: (
+            error(403, "AccessDenied") if request.kind == "abort" else None)
+        store = self.store()
+        for _ in range(4):
+            self.assert_ok(store.call("check", "write"))
+        self.assertEqual(len(self.server.uploads), 1)
+
     def test_the_check_passes_when_another_member_is_quicker(self):
         def other_member(request):
             if request.kind != "put":

@@ -1,6 +1,7 @@
 #include "server/backup/objects/s3/s3_store.h"
 
 #include <algorithm>
+#include <atomic>
 #include <iterator>
 #include <map>
 #include <utility>
@@ -34,17 +35,11 @@ class S3Store final : public ObjectStore {
     if (exists) {
       // An old probe may have a retired KMS key, so that refusal says nothing about new objects.
       absl::Status read = ReadAndRemoveProbe(probe);
-      if (read.ok() || LacksKmsKey(read)) {
-        // A bucket with versions or locks keeps the probe, which other keys may have written.
-        absl::Status begun = TryUpload(&client_, KeyOf(".probe-upload"));
-        return absl::IsPermissionDenied(begun) ? begun : absl::OkStatus();
-      }
+      if (read.ok() || LacksKmsKey(read)) return CheckWriteBeside(probe);
       // Not every server names the key as the cause. A new probe settles it.
       if (!absl::IsPermissionDenied(read)) return read;
     }
-    const auto upload = NewUpload(&client_, probe);
-    ETCDD_RETURN_IF_ERROR(upload->Append("probe"));
-    absl::Status written = upload->Commit();
+    absl::Status written = WriteProbe(probe);
     if (absl::IsUnavailable(written)) return written;
     // A locked bucket refuses to overwrite it, if another member was a moment quicker.
     if (!written.ok() && !HasKey(probe).value_or(false)) return written;
@@ -162,6 +157,24 @@ class S3Store final : public ObjectStore {
     return found;
   }
 
+  absl::Status WriteProbe(const std::string& key) {
+    const auto upload = NewUpload(&client_, key);
+    ETCDD_RETURN_IF_ERROR(upload->Append("probe"));
+    return upload->Commit();
+  }
+
+  // A bucket with versions or locks keeps the probe, which other credentials may have written.
+  absl::Status CheckWriteBeside(const std::string& probe) {
+    bool may_abort = may_abort_;
+    if (!may_abort) return absl::OkStatus();  // each test would leave an upload behind
+    const absl::Status begun = TryUpload(&client_, KeyOf(".probe-upload"), &may_abort);
+    may_abort_ = may_abort;
+    if (!absl::IsPermissionDenied(begun)) return absl::OkStatus();
+    // A policy may allow only the names and the kinds of upload that the backup needs.
+    absl::Status written = WriteProbe(probe);
+    return absl::IsPermissionDenied(written) ? written : absl::OkStatus();
+  }
+
   absl::Status ReadAndRemoveProbe(const std::string& key) {
     bool has_versions = false;
     const absl::Status read = client_.Call({.action = "s3:GetObject",
@@ -192,6 +205,7 @@ class S3Store final : public ObjectStore {
   }
 
   BucketClient client_;
+  std::atomic<bool> may_abort_ = true;
 };
 
 }  // namespace

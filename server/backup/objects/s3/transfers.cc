@@ -89,7 +89,11 @@ class Upload final : public ObjectWriter {
   Upload(BucketClient* client, std::string key) : client_(client), key_(std::move(key)) {}
   ~Upload() override {
     // What stays is for RemoveAbandoned.
-    if (!id_.empty()) AbortUpload(client_, key_, id_).IgnoreError();
+    Abort().IgnoreError();
+  }
+
+  absl::Status Abort() {
+    return id_.empty() ? absl::OkStatus() : AbortUpload(client_, key_, std::exchange(id_, ""));
   }
 
   absl::Status Append(std::string_view bytes) override {
@@ -226,8 +230,11 @@ std::unique_ptr<ObjectWriter> NewUpload(BucketClient* client, std::string key) {
   return std::make_unique<Upload>(client, std::move(key));
 }
 
-absl::Status TryUpload(BucketClient* client, std::string key) {
-  return Upload(client, std::move(key)).Begin();
+absl::Status TryUpload(BucketClient* client, std::string key, bool* may_abort) {
+  Upload upload(client, std::move(key));
+  ETCDD_RETURN_IF_ERROR(upload.Begin());
+  *may_abort = !absl::IsPermissionDenied(upload.Abort());
+  return absl::OkStatus();
 }
 
 absl::Status AbortUpload(BucketClient* client, const std::string& key, const std::string& id) {

@@ -20,6 +20,8 @@ constexpr uint64_t kOverheadBytes = 16;
 constexpr uint64_t kResponseBytes = 3 * sizeof(base::Reply);
 // A write's record, and its places in the index's journal and in the batch.
 constexpr uint64_t kChangeBytes = 300;
+// These do not all exist at once. Measured with 120,000 puts.
+constexpr uint64_t kChangeLikelyBytes = 130;
 // The outcome of a nested Txn's compares, in a list that doubles.
 constexpr uint64_t kDecisionBytes = 120;
 // A read that apply leaves to a reader, and the place for its pairs.
@@ -30,15 +32,14 @@ constexpr uint64_t kObjectBytes = sizeof(Message) + kOverheadBytes;
 
 // What operations take beside the parsed request.
 struct Work {
-  uint64_t bytes = 0;
-  uint64_t response_bytes = 0;  // twice what is usually resident
+  uint64_t peak_bytes = 0;
+  uint64_t likely_bytes = 0;
 
   Work& operator+=(const Work& more) {
-    bytes += more.bytes;
-    response_bytes += more.response_bytes;
+    peak_bytes += more.peak_bytes;
+    likely_bytes += more.likely_bytes;
     return *this;
   }
-  uint64_t peak() const { return bytes + response_bytes; }
 };
 
 class Walk {
@@ -58,7 +59,7 @@ class Walk {
         failure += Op(field.bytes, depth);
       }
     }
-    return success.peak() < failure.peak() ? failure : success;
+    return success.peak_bytes < failure.peak_bytes ? failure : success;
   }
 
   TxnCost cost;
@@ -72,7 +73,7 @@ class Walk {
       if (field.number == RequestOp::kRequestRangeFieldNumber) {
         cost.linearizable |= !Leaf(kObjectBytes<etcdserverpb::RangeRequest>, field.bytes,
                                    etcdserverpb::RangeRequest::kSerializableFieldNumber);
-        work.response_bytes += kResponseBytes + Read();
+        work += Response(/*reads=*/true);
       } else if (field.number == RequestOp::kRequestPutFieldNumber) {
         work += Change<etcdserverpb::PutRequest>(field.bytes);
       } else if (field.number == RequestOp::kRequestDeleteRangeFieldNumber) {
@@ -80,7 +81,7 @@ class Walk {
       } else if (field.number == RequestOp::kRequestTxnFieldNumber) {
         cost.writes = true;  // KV-054
         work += Txn(field.bytes, depth + 1);
-        work.bytes += kDecisionBytes;
+        work += {kDecisionBytes, kDecisionBytes};
       }
     }
     return work;
@@ -90,12 +91,14 @@ class Walk {
   Work Change(std::string_view message) {
     cost.writes = true;
     const bool reads = Leaf(kObjectBytes<Message>, message, Message::kPrevKvFieldNumber);
-    return {kChangeBytes, kResponseBytes + (reads ? Read() : 0)};
+    return Response(reads) += {kChangeBytes, kChangeLikelyBytes};
   }
 
-  uint64_t Read() {
-    cost.reads = true;
-    return kLateReadBytes;
+  // Usually half of it is resident.
+  Work Response(bool reads) {
+    cost.reads |= reads;
+    const uint64_t bytes = kResponseBytes + (reads ? kLateReadBytes : 0);
+    return {bytes, bytes / 2};
   }
 
   // Counts a message without messages in it. Returns whether it sets the field `flag`.
@@ -118,9 +121,8 @@ TxnCost CostOfTxn(std::string_view body) {
   TxnCost cost = walk.cost;
   // A write's reads are copied for a trial (member/requests/writes.h).
   const uint64_t copies = cost.writes && cost.reads ? 2 : 1;
-  cost.peak_bytes = copies * cost.parsed_bytes + work.peak();
-  cost.likely_bytes = std::max(copies * cost.parsed_bytes,
-                               cost.parsed_bytes + work.bytes + work.response_bytes / 2);
+  cost.peak_bytes = copies * cost.parsed_bytes + work.peak_bytes;
+  cost.likely_bytes = std::max(copies * cost.parsed_bytes, cost.parsed_bytes + work.likely_bytes);
   return cost;
 }
 

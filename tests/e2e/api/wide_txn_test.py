@@ -164,6 +164,16 @@ class WideTxnTest(case.ProcessesTest):
                          request, timeout=120)
         self.assertEqual(client.get(b"done").kvs[0].version, 1)
 
+    def test_puts_that_fit_are_not_refused(self):
+        limit = 128 * process_memory.MIB
+        m = self.member(f"--memory-limit-bytes={limit}", "--max-request-bytes=4000000").start()
+        pid = m.process.pid
+        self.client(m).put(b"k", b"")
+        files = process_memory.status_bytes(pid, "VmRSS") - process_memory.anonymous_bytes(pid)
+        ops = [{"request_put": {"key": number.to_bytes(3, "big")}} for number in range(222_895)]
+        self.client(m).Txn(txn(ops).SerializeToString(), timeout=120)
+        self.assertLess(process_memory.status_bytes(pid, "VmHWM") - files, limit)
+
     def test_its_nested_txns_and_its_reply_count_too(self):
         client = self.client(self.member(f"--memory-limit-bytes={128 << 20}").start())
         client.put(GET["request_range"]["key"], bytes(200))

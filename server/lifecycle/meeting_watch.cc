@@ -176,7 +176,9 @@ std::optional<YieldMark> MeetingWatch::MeetUnlistedSender(uint64_t sender, bool 
   }
   const PeerIdentity own = parts_.host->peer_client()->IdentityFor(sender);
   const std::string peer = "member " + base::LogId(sender);
-  if (DecideOnUnlistedSender(membership::SideOf(own), is_leader) == membership::Verdict::kServe) {
+  const membership::UnlistedSender facts{
+      is_leader, parts_.host->peer_client()->HasToldHistory(sender, own.bootstrap)};
+  if (DecideOnUnlistedSender(membership::SideOf(own), facts) == membership::Verdict::kServe) {
     GoOnApart(absl::StrCat(peer, " is of cluster ", base::LogId(own.cluster_id),
                            " with other data: it lists this member, which has never had it"));
     return std::nullopt;

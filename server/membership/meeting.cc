@@ -116,12 +116,13 @@ Verdict DecideMeeting(const Meeting& meeting) {
   return expects_other && !has_only_writes ? Verdict::kWait : Verdict::kServe;
 }
 
-Verdict DecideOnUnlistedSender(const MeetingSide& own, bool sender_leads) {
-  if (IsChosen(own)) return Verdict::kServe;
+Verdict DecideOnUnlistedSender(const MeetingSide& own, const UnlistedSender& sender) {
+  // A sender of the same history was added after the restore or failover: this disk is older.
+  if (IsChosen(own) && !sender.has_own_history) return Verdict::kServe;
   // A leader has a quorum that counts this member, and etcd exits beside one. Any other sender may
   // be a forgotten machine.
   const bool is_empty = own.history.origin == Origin::kCreatedEmpty && !own.has_writes;
-  return sender_leads || is_empty ? Verdict::kYield : Verdict::kServe;
+  return sender.leads || is_empty ? Verdict::kYield : Verdict::kServe;
 }
 
 MeetingSide SideOf(const PeerIdentity& identity) {

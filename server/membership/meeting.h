@@ -52,9 +52,13 @@ enum class Verdict : uint8_t {
 
 Verdict DecideMeeting(const Meeting& meeting);
 
-// For the only voter of a cluster that gets raft messages from a member that it has never had. The
-// sender is etcd, or has this very history, so it tells nothing but that it lists this member.
-Verdict DecideOnUnlistedSender(const MeetingSide& own, bool sender_leads);
+// A member that sends raft messages to the only voter of a cluster that has never had it.
+struct UnlistedSender {
+  bool leads = false;
+  bool has_own_history = false;  // otherwise it tells none, as etcd
+};
+
+Verdict DecideOnUnlistedSender(const MeetingSide& own, const UnlistedSender& sender);
 
 // What a running member knows about itself and about the sender of an identity.
 struct LocalFacts {

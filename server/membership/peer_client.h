@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -90,8 +91,17 @@ class PeerClient {
                    const membership::PeerIdentity& other) const {
     if (meetings_ && membership::IsOfOtherHistory(own, other)) meetings_(own, other);
   }
+  // The transport calls this with the identity of a request that it accepts.
+  void NoteAccepted(const membership::PeerIdentity& other) const {
+    if (other.bootstrap.known()) histories_[other.member_id] = other.bootstrap.value;
+  }
+  bool HasToldHistory(uint64_t member_id, const membership::BootstrapId& history) const {
+    const auto told = histories_.find(member_id);
+    return history.known() && told != histories_.end() && told->second == history.value;
+  }
 
  private:
+  mutable std::map<uint64_t, uint64_t> histories_;  // bootstrap ids by member id
   IdentitySource identity_;
   MeetingSink meetings_;
 };

@@ -69,6 +69,7 @@ void PeerHttp::Serve(std::shared_ptr<net::Http1Exchange> exchange) {
   if (!refusal && caller) refusal = VerifyCaller(own, *caller, request.remote);
   if (refusal && caller) self.NoteRefused(own, *caller);
   if (refusal) return exchange->Respond(*std::move(refusal));
+  if (of_raft && caller && self.source != nullptr) self.source->NoteAccepted(*caller);
   if (path == kProbePath) return ServeProbe(*exchange);
   if (!of_raft) {
     if (others_ != nullptr) return (*others_)(std::move(exchange));

@@ -223,6 +223,30 @@ TEST_F(IdentityScenario, MemberThatJoinsAForcedClusterTakesItsNewId) {
   EXPECT_NE(BootstrapIdOf(member(0)).value, former);
 }
 
+TEST_F(IdentityScenario, ForcedMemberYieldsIfItsDiskIsFromBeforeTheOthersJoined) {
+  Start(1);
+  Put(&member(0), "k", "former");
+  CrashAll();
+  member(0).settings().flags.force_new_cluster = true;
+  Restart(&member(0));
+  RunFor(absl::Seconds(6));
+  member(0).settings().flags.force_new_cluster = false;
+  Put(&member(0), "k", "alone");
+  const SimDisk::Files alone = member(0).disk().CopyFiles(kDataDir);
+  SimMember* const second = Grow();
+  RunFor(absl::Seconds(6));
+  Grow();
+  ASSERT_TRUE(MoveLeader(&member(0), IdOf(second)).ok());
+  Crash(&member(0));
+  sim_->cluster().ForgetLeaders();
+  member(0).disk().PutFiles(alone);
+  Restart(&member(0));
+  RunFor(absl::Seconds(5));
+  ExpectWaits(&member(0));
+  Crash(&member(0));
+  Put(second, "k", "later");
+}
+
 TEST_F(IdentityScenario, ForeignServerAtTheLeadersAddressEndsNoLease) {
   Start(3);
   SimMember* const follower = Follower();

@@ -131,6 +131,7 @@ void SimNetwork::ShowIdentities(Endpoint* from, raft::NodeId id, Endpoint* to) {
   const membership::PeerIdentity callee = to->IdentityFor(caller.member_id);
   to->NoteRefused(callee, caller);
   from->NoteRefused(caller, callee);
+  if (!membership::IsOfOtherHistory(callee, caller)) to->NoteAccepted(caller);
   // The previous request may have been under way until now.
   if (earlier.member_id == 0) return;
   to->NoteRefused(callee, earlier);

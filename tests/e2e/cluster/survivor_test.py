@@ -2,6 +2,7 @@
 """Two histories meet over real peer connections. tests/sim/operator has all combinations."""
 
 import os
+import shutil
 import unittest
 
 import api
@@ -68,6 +69,23 @@ class EmptiedFirstMemberTest(AutoCase):
         self.await_ready(first.launch())
         launch(*others)
         self.assert_waits(first, YIELDS)
+
+    def test_a_disk_from_just_after_a_failover_yields_to_the_members_added_since(self):
+        first, *lost = self.grown()
+        kill(first, *lost)
+        self.assertEqual(utl("failover", "--", *first.command()[1:]).returncode, 0)
+        self.ask(first.launch(), lambda client: client.put(b"alone", b"v"))
+        first.terminate()
+        saved = shutil.copytree(first.data_dir, f"{first.scratch}/saved")
+        self.await_ready(first.launch())
+        for m in lost:
+            self.shop.forget(m)
+        second, _ = self.add_voter(first), self.add_voter(first)
+        first.kill()
+        self.ask(second, lambda client: client.put(b"later", b"v"))
+        wipe(first)
+        shutil.copytree(saved, first.data_dir, dirs_exist_ok=True)
+        self.assert_waits(first.launch(), YIELDS)
 
     def test_peers_of_an_earlier_release_stop_it_too(self):
         first, *_ = self.grown(released.program("1bfefc37"))

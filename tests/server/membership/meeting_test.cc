@@ -53,16 +53,18 @@ const char* Broken(const MeetingSide& own, const MeetingSide& other, bool expect
 
 TEST(MeetingTest, AnUnlistedSenderStopsAMemberWithWritesOnlyIfItLeads) {
   for (const Origin chosen : {kRestored, kFailedOver, kForced}) {
-    EXPECT_EQ(DecideOnUnlistedSender({.history = {.origin = chosen}}, /*sender_leads=*/true),
-              kServe);
+    const MeetingSide own{.history = {.origin = chosen}};
+    EXPECT_EQ(DecideOnUnlistedSender(own, {.leads = true}), kServe);
+    EXPECT_EQ(DecideOnUnlistedSender(own, {.has_own_history = true}), kServe);
+    EXPECT_EQ(DecideOnUnlistedSender(own, {.leads = true, .has_own_history = true}), kYield);
   }
   for (const Origin origin : {kUnknown, kCreatedEmpty}) {
     const MeetingSide own{.history = {.origin = origin}};
-    EXPECT_EQ(DecideOnUnlistedSender(own, /*sender_leads=*/true), kYield);
-    EXPECT_EQ(DecideOnUnlistedSender(own, /*sender_leads=*/false), kServe);
+    EXPECT_EQ(DecideOnUnlistedSender(own, {.leads = true}), kYield);
+    EXPECT_EQ(DecideOnUnlistedSender(own, {.leads = false}), kServe);
   }
   const MeetingSide empty{.history = {.origin = kCreatedEmpty}, .has_writes = false};
-  EXPECT_EQ(DecideOnUnlistedSender(empty, /*sender_leads=*/false), kYield);
+  EXPECT_EQ(DecideOnUnlistedSender(empty, {.leads = false}), kYield);
 }
 
 TEST(MeetingTest, AllPairsKeepThePromises) {

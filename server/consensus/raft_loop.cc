@@ -52,6 +52,7 @@ RaftLoop::RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::R
 RaftLoop::~RaftLoop() = default;
 
 void RaftLoop::Start() {
+  started_ = true;
   tick_due_ = parts_.clock->Monotonic() + options_.tick_interval;
   tick_timer_ = parts_.strand->PostAfter(options_.tick_interval, [this] { Tick(); });
   ScheduleDrive();
@@ -156,7 +157,7 @@ void RaftLoop::SaveSnapshotMark(wal::SnapshotRecord record, raft::ConfState conf
 // The turn's work runs after everything already queued on the strand, so that requests which
 // arrived together travel together.
 void RaftLoop::ScheduleDrive() {
-  if (drive_scheduled_ || driving_ || stopped_) return;
+  if (drive_scheduled_ || driving_ || !started_ || stopped_) return;
   drive_scheduled_ = true;
   parts_.strand->Post(lifetime_.Guard([this] {
     drive_scheduled_ = false;

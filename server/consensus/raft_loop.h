@@ -111,7 +111,7 @@ class RaftLoop final : public LogRetention {
 
   // Where messages to other members go; null: dropped. Set before Start, outlives the loop.
   void SetTransport(Transport* transport) { transport_ = transport; }
-  // Starts ticking; a lone voter campaigns as soon as it may (CONS-018).
+  // Raft sends, saves and applies nothing earlier. A lone voter campaigns at once (CONS-018).
   void Start();
   // Moves the node's clock ahead: a member that has waited for others need not wait out a whole
   // election timeout again (--initial-election-tick-advance).
@@ -264,6 +264,7 @@ class RaftLoop final : public LogRetention {
   uint64_t marked_index_ = 0;              // of the last snapshot mark
   uint64_t free_bytes_at_limit_ = 0;       // of the disk, at the last LimitKeptEntries
   uint64_t backlog_end_ = 0;               // IsBacklog
+  bool started_ = false;
   bool stopped_ = false;
   base::TimerId tick_timer_ = 0;
   absl::Duration tick_due_;

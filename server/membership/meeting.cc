@@ -6,16 +6,6 @@
 namespace etcdd::membership {
 namespace {
 
-bool IsFailover(Origin origin) {
-  return origin == Origin::kFailedOver || origin == Origin::kForced;
-}
-
-// Whether a person has made this data the cluster's.
-bool IsChosen(const MeetingSide& side) {
-  const Origin origin = OriginOf(side.history);
-  return origin == Origin::kRestored || IsFailover(origin);
-}
-
 Verdict DecideForChosen(const MeetingSide& own, const MeetingSide& other) {
   // Nothing is at stake yet, and the restore may have been meant as a repair of one member.
   if (!own.has_served && other.has_quorum && other.knows_other) return Verdict::kWaitAtStart;
@@ -98,6 +88,15 @@ std::string Describe(const MeetingSide& side) {
 }
 
 }  // namespace
+
+bool IsFailover(Origin origin) {
+  return origin == Origin::kFailedOver || origin == Origin::kForced;
+}
+
+bool IsChosen(const MeetingSide& side) {
+  const Origin origin = OriginOf(side.history);
+  return origin == Origin::kRestored || IsFailover(origin);
+}
 
 Verdict DecideMeeting(const Meeting& meeting) {
   const auto& [kinship, own, other, expects_other] = meeting;

@@ -25,6 +25,10 @@ struct MeetingSide {
   bool knows_other = false;
 };
 
+bool IsFailover(Origin origin);  // by the command, or by --force-new-cluster
+// Whether a person has made this data the cluster's, by a restore or a failover.
+bool IsChosen(const MeetingSide& side);
+
 // What the two sides have to do with each other.
 enum class Kinship : uint8_t {
   kStranger,     // they have only an address in common

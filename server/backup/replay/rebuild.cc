@@ -1,6 +1,7 @@
 #include "server/backup/replay/rebuild.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -42,6 +43,7 @@ class ChainReplay {
         continue;
       log_bytes_ += log.bytes;
       last_index_ = log.end.index;
+      logs_[log.end.index] = &log;
       if (!target_.Passes(log.end)) break;
     }
   }
@@ -124,6 +126,20 @@ class ChainReplay {
     return absl::OkStatus();
   }
 
+  // With other revisions than the live cluster's, later Txns would take other branches. The name of
+  // a log file may tell a revision that is too low, but none that is too high.
+  absl::Status CheckRevision() const {
+    const auto log = logs_.find(result_.end.index);
+    if (log == logs_.end() || log->second->end.digest != result_.end.digest ||
+        log->second->end.revision <= result_.end.revision) {
+      return absl::OkStatus();
+    }
+    return absl::DataLossError(
+        absl::StrCat("the replay of ", chain_.base.Name(), " has revision ", result_.end.revision,
+                     ", but ", log->second->Name(), " says that the live cluster had ",
+                     log->second->end.revision, ". Restore an earlier revision"));
+  }
+
   bool HasArrived() const {
     return target_.kind == RecoveryTarget::Kind::kRevision
                ? result_.end.revision >= target_.revision
@@ -141,6 +157,7 @@ class ChainReplay {
       }
       ETCDD_RETURN_IF_ERROR(result_.state->Apply(next));
       result_.end = {next.entry.index, next.digest, result_.state->revision(), next.time};
+      ETCDD_RETURN_IF_ERROR(CheckRevision());
       ETCDD_RETURN_IF_ERROR(CompareIfRecorded());
       if (HasArrived()) return false;
     }
@@ -178,6 +195,7 @@ class ChainReplay {
   // Of the log files up to the moment, for the progress.
   uint64_t log_bytes_ = 0;
   uint64_t last_index_ = 0;
+  std::map<uint64_t, const archive::File*> logs_;  // the same files, by their last index
   std::optional<std::pair<archive::File, archive::StateHash>> recorded_;
   Rebuilt result_;
   base::WritePacer pacer_;

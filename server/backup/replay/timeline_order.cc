@@ -34,8 +34,10 @@ DataCopy DataOf(const Timelines& timelines, const Timeline* timeline) {
 
 bool HasOwnHistory(const Timeline& timeline, const server::HistoryQuery& query) {
   const uint64_t id = timeline.BootstrapId();
-  return timeline.id.cluster_id == query.cluster_id &&
-         (id == 0 || query.bootstrap_id == 0 || id == query.bootstrap_id);
+  if (timeline.id.cluster_id != query.cluster_id) return false;
+  // A member beside etcd has no id, but each member of a forced cluster has one.
+  return id == 0 || id == query.bootstrap_id ||
+         (query.bootstrap_id == 0 && timeline.cause != archive::Cause::kForced);
 }
 
 // The record by which `timeline` or an ancestor has left the member's history; null: there is none.
@@ -54,7 +56,8 @@ const Origin* BranchFromOwn(const archive::Catalog& catalog, const Timeline* tim
 // This holds also when their common ancestor has expired.
 bool IsForcedRelative(const Timeline& timeline, const server::HistoryQuery& query) {
   return timeline.cause == archive::Cause::kForced && timeline.id.cluster_id == query.cluster_id &&
-         ((timeline.BootstrapId() ^ query.bootstrap_id) & membership::kBootstrapLineageMask) == 0;
+         (query.bootstrap_id == 0 ||
+          ((timeline.BootstrapId() ^ query.bootstrap_id) & membership::kBootstrapLineageMask) == 0);
 }
 
 // To be the last to write is not enough for a cluster that `other` has left: an old site that

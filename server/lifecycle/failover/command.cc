@@ -125,11 +125,12 @@ class FailoverCommand {
       return absl::DataLossError(dir_.VersionFile() + " is missing or corrupt");
     }
     if (state.layout == State::Layout::kEtcd) {
-      return absl::FailedPreconditionError(
-          absl::StrCat(dir_.root(),
-                       " belongs to etcd. To make that member the only voter, start etcd once with "
-                       "--force-new-cluster. Nothing was changed. See ",
-                       kPageOnQuorumLoss));
+      return absl::FailedPreconditionError(absl::StrCat(
+          dir_.root(),
+          " belongs to etcd. To make that member the only voter, start etcd once with "
+          "--force-new-cluster, and then restart all clients that watch or cache keys. "
+          "Nothing was changed. See ",
+          kPageOnQuorumLoss));
     }
     ETCDD_RETURN_IF_ERROR(state.problem);
     if (state.layout != State::Layout::kOurs) return no_data;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "server/membership/meeting.h"
 
 namespace etcdd::server {
 namespace {
@@ -17,6 +18,13 @@ void NoteEntry(const membership::DataCopy& source, FailoverRecord* record) {
   if (CompareData(source, seen) != membership::DataOrder::kNewer) return;
   record->seen_term = source.term;
   record->seen_index = source.index;
+}
+
+// A restore keeps no id of the cluster that it replaces, but it keeps the members' names.
+bool ServesRestoredData(const FailoverRecord& own, const SurveyedPeer& peer) {
+  const membership::MeetingSide side = membership::SideOf(peer.identity);
+  return !IsRelated(own, peer) && membership::IsChosen(side) && side.has_served &&
+         (peer.name.empty() || peer.identity.name_tag == membership::NameTag(peer.name));
 }
 
 }  // namespace
@@ -94,12 +102,17 @@ absl::Status CheckNoOtherCluster(const FailoverRecord& record, const Survey& pee
     if (other.is_abandoned) continue;
     return absl::FailedPreconditionError(
         other.order == membership::DataOrder::kNewer
-            ? "the archive shows a newer cluster, which a failover has made, in timeline " +
+            ? "the archive shows a newer cluster, which a failover or a restore has made, in "
+              "timeline " +
                   other.name
             : "the archive shows a second cluster with the same past, in timeline " + other.name +
                   ". Both have gone on, and nothing orders the two");
   }
   for (const SurveyedPeer& peer : peers) {
+    if (ServesRestoredData(record, peer)) {
+      return absl::FailedPreconditionError(peer.Label() +
+                                           " has served in a cluster that a restore has made");
+    }
     if (peer.identity.data != membership::DataStatus::kReplaced ||
         !HasSameHistory(FormerData(record), peer) ||
         record.removed_ids.contains(peer.identity.member_id)) {

@@ -225,6 +225,13 @@ class RestoredAloneTest(AutoCase):
         first.kill()
         self.assertEqual(self.ask(first.launch(), lambda client: client.value(b"new")), b"v")
 
+    def test_a_member_that_the_restore_has_missed_does_not_fail_over_beside_it(self):
+        first, missed, _ = self.restored()
+        self.ask(first.launch(), lambda client: client.put(b"new", b"v"))
+        flags = "--", *missed.command()[1:]
+        self.assertIn("that a restore has made", utl("failover", *flags).stderr)
+        self.assertEqual(utl("failover", "--ignore-archive", *flags).returncode, 0)
+
     def test_its_first_start_waits_while_the_former_cluster_runs(self):
         first, *former = self.restored()
         launch(*former)

@@ -17,6 +17,7 @@ import urllib.request
 import grpc
 
 import api
+import archived
 import logins
 import member
 import mixed_case
@@ -113,6 +114,34 @@ class MixedRulesTest(MixedCase):
                 os.rename(os.path.join(old, "member"), aside)
         imported = utl("import", "--data-dir", aside, "--to", os.path.join(second.scratch, "new"))
         self.assertEqual(imported.returncode, 0, imported.stderr)
+
+    def test_failovers_leave_a_timeline_that_began_beside_etcd(self):
+        *old, third = self.etcd("3.7.4")
+        archive = pathlib.Path(third.scratch, "archive")
+        url = f"file://{archive}"
+        for at, m in enumerate(old):
+            old[at] = self.stopped_for_etcdd(m)
+            old[at].args += ["--backup-url", url]
+            self.serving([old[at].launch()])
+        first, second = old
+        listed = archived.listed_by(lambda: utl("backup", "list", url).stdout)
+        archived.await_archived(listed, self.clients[first].put(b"k", b"v").header.revision)
+        for m in third, first, second:
+            m.kill()
+        self.assertEqual(utl("failover", "--", *first.command()[1:]).returncode, 0)
+        # The first start after the failover does not reach the archive.
+        del first.args[-2:]
+        first.start().terminate()
+        first.args += ["--backup-url", url]
+        self.serving([first.launch()])
+        revision = self.clients[first].put(b"k", b"w").header.revision
+        archived.await_archived(listed, revision)
+        first.kill()
+        restored = utl("backup", "restore", url, "--to-file", archive.with_name("restored.db"),
+                       "--keep-revision")
+        self.assertIn(f"restored revision {revision}", restored.stdout + restored.stderr)
+        self.assertIn("the archive shows a newer cluster",
+                      utl("failover", "--", *second.command()[1:]).stderr)
 
     def test_a_take_over_waits_for_silent_members(self):
         *silent, third = self.etcd("3.5.36")

@@ -12,7 +12,7 @@ using enum Origin;
 using enum Verdict;
 using ::testing::HasSubstr;
 
-bool IsChosen(const MeetingSide& side) { return OriginOf(side.history) >= kRestored; }
+bool WasChosen(const MeetingSide& side) { return OriginOf(side.history) >= kRestored; }
 
 std::vector<MeetingSide> AllSides() {
   std::vector<MeetingSide> sides;
@@ -38,8 +38,8 @@ const char* Broken(const MeetingSide& own, const MeetingSide& other, bool expect
                             !own.knows_other && (other.has_writes || !own.has_writes);
   if (is_forgetful != (verdict == kYield)) return "it yields by another rule than the records";
   if (verdict == kYield && its > kWaitAtStart) return "both sides stop";
-  if (IsChosen(own) && verdict > kWaitAtStart) return "a restore or a failover stops serving";
-  if (IsChosen(own) && own.has_served && !IsChosen(other) && verdict != kServe) {
+  if (WasChosen(own) && verdict > kWaitAtStart) return "a restore or a failover stops serving";
+  if (WasChosen(own) && own.has_served && !WasChosen(other) && verdict != kServe) {
     return "a restore or a failover waits for members from before it";
   }
   if (DecideMeeting({Kinship::kStranger, own, other, expects_other}) != kServe) {

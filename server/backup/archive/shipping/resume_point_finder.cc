@@ -7,6 +7,7 @@
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 #include "server/datadir/bootstrap_id_file.h"
+#include "server/membership/meeting.h"
 
 namespace etcdd::archive {
 namespace {
@@ -82,6 +83,7 @@ void ResumePointFinder::LookAtAll(const std::optional<Tail>& known, const Ancest
         evidence.ancestry = ancestry;
         const membership::BootstrapId bootstrap = server::StoredBootstrapId(*dir.fs, dir.paths);
         evidence.bootstrap_id = bootstrap.known() ? bootstrap.value : 0;
+        evidence.has_failed_over = membership::IsFailover(bootstrap.origin);
         evidence.failover = server::ReadFailoverRecord(*dir.fs, dir.paths).value_or(std::nullopt);
         evidence.awaits_bootstrap_id = bootstrap.state == State::kFounding;
         ETCDD_ASSIGN_OR_RETURN(evidence.catalog, ReadCatalog(*store));

@@ -62,10 +62,12 @@ bool HasOwnLineage(const Evidence& evidence, const Candidate& candidate) {
 }
 
 // Forcing changes the bootstrap id, so this outlasts the flag. The log does not show whether the
-// revision was bumped then.
+// revision was bumped then. A timeline that began beside etcd has no id, and a forced cluster has
+// one.
 bool WasForcedSince(const Evidence& evidence, const Candidate& candidate) {
-  return HasOwnLineage(evidence, candidate) &&
-         evidence.catalog.Find(IdOf(candidate))->BootstrapId() != evidence.bootstrap_id;
+  const uint64_t recorded = evidence.catalog.Find(IdOf(candidate))->BootstrapId();
+  if (recorded == 0) return evidence.has_failed_over;
+  return HasOwnLineage(evidence, candidate) && recorded != evidence.bootstrap_id;
 }
 
 bool MayContinue(const Evidence& evidence, const Candidate& candidate) {
@@ -99,9 +101,9 @@ bool HasAllRequestsOf(const Evidence& evidence, const Candidate& candidate) {
 const server::FailoverRecord* BumpAfter(const Evidence& evidence, const Candidate* parent) {
   const std::optional<server::FailoverRecord>& failover = evidence.failover;
   if (parent == nullptr || !failover.has_value() || failover->last_revision == 0) return nullptr;
+  const uint64_t recorded = evidence.catalog.Find(IdOf(*parent))->BootstrapId();
   const bool has_left =
-      WasForcedSince(evidence, *parent) &&
-      evidence.catalog.Find(IdOf(*parent))->BootstrapId() == failover->bootstrap_id;
+      WasForcedSince(evidence, *parent) && (recorded == 0 || recorded == failover->bootstrap_id);
   return has_left || evidence.ancestry.is_forced ? &*failover : nullptr;
 }
 

@@ -50,6 +50,7 @@ struct Evidence {
   Ancestry ancestry;
   std::optional<server::FailoverRecord> failover;  // the directory's last one
   uint64_t bootstrap_id = 0;                       // 0: the member has none
+  bool has_failed_over = false;                    // its history began so, or by forcing
   bool awaits_bootstrap_id = false;
   int64_t revision = 0;
   absl::Time now;

@@ -1,6 +1,7 @@
 #include "server/config/data_dir.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -8,6 +9,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "server/base/disk/error_number.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/file_names.h"
@@ -242,7 +244,13 @@ absl::StatusOr<uint64_t> EtcdLogEnd(base::FileSystem& fs, const DataDir& dir, ui
 
 absl::StatusOr<std::unique_ptr<base::File>> TryLockDataDir(base::FileSystem& fs,
                                                            const DataDir& dir) {
-  ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(dir.LockFile(), base::OpenMode::kCreate));
+  auto opened = fs.Open(dir.LockFile(), base::OpenMode::kCreate);
+  if (base::HasErrno(opened.status(), EROFS)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        opened.status().message(), ". Check the mount, and see `dmesg`. If the disk has failed, ",
+        "copy the directory to another one, and use the copy"));
+  }
+  ETCDD_ASSIGN_OR_RETURN(auto file, std::move(opened));
   ETCDD_ASSIGN_OR_RETURN(const bool locked, file->TryLock());
   if (!locked) file.reset();
   return file;

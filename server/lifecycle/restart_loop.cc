@@ -25,9 +25,9 @@ bool MayUseNewDirectory(const Config& config, const RunHistory& history, MemberP
 }
 
 // A restart error if the repair has succeeded. `in_vain` counts the repairs in a row.
-absl::Status RepairAfterRun(MemberProcess& process, const Damage& damage, int in_vain,
+absl::Status RepairAfterRun(MemberProcess& process, const Damage& damage, int* in_vain,
                             RunHistory* history) {
-  if (in_vain > kRepairedInVainMax) {
+  if (!damage.removed && *in_vain >= kRepairedInVainMax) {
     return absl::DataLossError(
         absl::StrCat(damage.found, ". This member was healed ", kRepairedInVainMax,
                      " times in a row and was damaged again at once: replace its disk"));
@@ -37,8 +37,10 @@ absl::Status RepairAfterRun(MemberProcess& process, const Damage& damage, int in
   if (damage.removed && damage.found_while_running && IsRemoval(part.status()))
     return absl::OkStatus();
   ETCDD_RETURN_IF_ERROR(part.status());
-  if (!damage.removed)
+  if (!damage.removed) {
+    ++*in_vain;
     ++(*part == DamagedPart::kStorage ? history->storage_repairs : history->log_repairs);
+  }
   return RestartError("its files are repaired");
 }
 
@@ -54,8 +56,7 @@ MemberEnd RunMember(const Config& config, const base::Clock& clock, MemberProces
     if (clock.Monotonic() - began >= kRepairedInVain) in_vain = 0;
     if (run.damage.has_value() && !IsRestart(end.status) && !process.IsInterrupted()) {
       history.is_waiting = config.initial_cluster.size() > 1;
-      if (!run.damage->removed) ++in_vain;
-      end = {RepairAfterRun(process, *run.damage, in_vain, &history), /*is_from_repair=*/true};
+      end = {RepairAfterRun(process, *run.damage, &in_vain, &history), /*is_from_repair=*/true};
     }
     if (IsDiskFull(end.status) && !IsRestart(end.status) && !run.is_final &&
         !process.IsInterrupted()) {

@@ -82,7 +82,9 @@ absl::Status MayRemove(const Cluster& cluster, const Connections& connections, u
   return absl::OkStatus();
 }
 
-absl::Status MayPromote(const Cluster& cluster, uint64_t id) {
+absl::Status MayPromote(const Cluster& cluster, const Connections& connections, uint64_t id) {
+  // It may still have most of the log's entries, which is all that etcd asks.
+  if (connections.cannot_catch_up(id)) return ApiError(ErrorId::kLearnerNotReady);
   if (StartedVoters(cluster, id) + 1 >= Majority(cluster.Voters().size() + 1)) {
     return absl::OkStatus();
   }

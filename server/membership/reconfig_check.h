@@ -31,7 +31,7 @@ struct Connections {
 absl::Status MayAddVoter(const Cluster& cluster, const Connections& connections);
 absl::Status MayAddLearner(const Cluster& cluster, const Connections& connections);
 absl::Status MayRemove(const Cluster& cluster, const Connections& connections, uint64_t id);
-absl::Status MayPromote(const Cluster& cluster, uint64_t id);
+absl::Status MayPromote(const Cluster& cluster, const Connections& connections, uint64_t id);
 // All three for a member that is down: its removal, a learner in its place, and the promotion.
 absl::Status MayReplace(const Cluster& cluster, const Connections& connections, uint64_t id);
 

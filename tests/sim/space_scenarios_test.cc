@@ -263,6 +263,22 @@ TEST_F(SpaceScenario, NorOneThatIsBehindWithLittleSpaceLeft) {
   Finish();
 }
 
+TEST_F(SpaceScenario, ALearnerThatIsFullAndBehindGetsNoVote) {
+  Start(1, LongLogs);
+  SimMember* const voter = Leader();
+  SimMember* const learner = Grow(/*is_learner=*/true);
+  PutMany(voter, 100);
+  FillDisk(learner);
+  RunFor(absl::Milliseconds(200));
+  Put(voter, "k", "v");
+  RunFor(absl::Seconds(15));
+  EXPECT_THAT(Promote(voter, IdOf(learner)).message(), ::testing::HasSubstr("in sync"));
+  learner->disk().Repair();
+  RunFor(absl::Seconds(15));
+  EXPECT_TRUE(Promote(voter, IdOf(learner)).ok());
+  Finish();
+}
+
 TEST_F(SpaceScenario, APutThatWaitsForAFullDiskIsSentElsewhere) {
   for (const bool leads : {false, true}) {
     Start(3, LongLogs);

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/base/check.h"
@@ -42,6 +43,8 @@ using server::Remedy;
 constexpr absl::Duration kAnswerWaitMin = absl::Seconds(5);
 constexpr absl::Duration kImageWaitMin = absl::Seconds(30);
 constexpr absl::Duration kImagePollInterval = absl::Milliseconds(50);
+// A read error may end by itself, and may have hit all members of one storage at once.
+constexpr absl::Duration kReadAgainAfter = absl::Seconds(10);
 
 void AddNew(const server::PeerUrls& more, const std::vector<std::string>& own,
             server::PeerUrls* urls) {
@@ -239,6 +242,9 @@ absl::Status Repairer::ReceiveState(const server::LogFacts& log) {
                  std::string(server::kEtcdVersion)});
   host_.Receive(&*receiver_);
   joining::LogRateLimiter log_limiter(clock_);
+  const absl::Duration read_again_at = absl::StrContains(damage_.found, "Input/output error")
+                                           ? clock_.Monotonic() + kReadAgainAfter
+                                           : absl::InfiniteDuration();
   // The first round is short, so that a silent member costs little.
   for (absl::Duration timeout = config_.timeouts().Question();;
        timeout = PeerTimeout(kAnswerWaitMin)) {
@@ -255,6 +261,9 @@ absl::Status Repairer::ReceiveState(const server::LogFacts& log) {
       return server::RemovalError(
           "the member has been permanently removed from the cluster; data-dir used by this member "
           "must be removed");
+    }
+    if (senders.empty() && clock_.Monotonic() >= read_again_at) {
+      return server::RestartError("its disk may be readable again");
     }
     if (log_limiter.IsDue()) {
       ETCDD_LOG(kWarn, "no other member can send its state now; trying again",

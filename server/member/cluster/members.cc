@@ -340,8 +340,9 @@ void Members::PromoteOnceReady(uint64_t id, absl::Duration at_latest, Done answe
               {{"learner-ready-percent", ready}, {"ready-percent-threshold", kLearnerReadyPart}});
     return done(ApiError(ErrorId::kLearnerNotReady), {});
   }
-  const absl::Status may = CheckReconfiguration(
-      [&](const membership::Connections&) { return membership::MayPromote(*parts_.cluster, id); });
+  const absl::Status may = CheckReconfiguration([&](const membership::Connections& connections) {
+    return membership::MayPromote(*parts_.cluster, connections, id);
+  });
   if (!may.ok()) {
     ETCDD_LOG(kWarn, "rejecting member promote request; not enough healthy members",
               {{"local-member-id", base::LogId(self())},

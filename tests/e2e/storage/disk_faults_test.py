@@ -241,6 +241,23 @@ class DiskFaultsTest(case.ProcessesTest):
         self.assertEqual(client.status().header.member_id, old_id)
         model.check(client)
 
+    def test_members_that_all_get_a_read_error_go_on(self):
+        cluster = self.cluster(3, *_FLAGS[:6])
+        disks = [FaultyDisk(m) for m in cluster.members]
+        cluster.start()
+        model = RevisionModel()
+        client = self.client(cluster.members[0])
+        model.write(client, 50)
+        for m in cluster.members:
+            self.until("a short log", lambda: "saved snapshot" in m.messages())
+            m.terminate()
+        for disk in disks:
+            disk.launch(Fault(faulty_disk.ERROR, "read ./data/member/snap/etcdd.db/N.sst", 1))
+        for m in cluster.members:
+            m.wait_for_log(m.ready)
+            self.assertIn("is not there", m.log_text())
+        model.check(client)
+
     def test_the_disk_loses_what_was_not_synced(self):
         """Otherwise the other tests would prove nothing."""
         fault = Fault(faulty_disk.POWER, "write ./data/member/wal/N-N.wal", 15)

@@ -13,7 +13,7 @@ import http_pages
 import loop_disk
 import small_disk
 from directories import IS_ROOT
-from doctor_case import DoctorCase, SideBySide, names
+from doctor_case import DoctorCase, SideBySide, names, utl
 
 WAITS = "this member waits for free disk space"
 FULL = "the disk is full; this member refuses puts until it has free space"
@@ -49,6 +49,13 @@ class FullDiskTest(DoctorCase):
 
     def count(self, client):
         return client.get(b"k", range_end=b"l", count_only=True).count
+
+    def test_the_check_of_a_read_only_disk_names_the_way_on(self):
+        m = self.member()
+        self.mount(m.data_dir, 250)
+        m.start().terminate()
+        subprocess.run(["mount", "-o", "remount,ro", m.data_dir], check=True)
+        self.assertRegex(utl("check", m.data_dir).stderr, "Read-only.*copy the directory")
 
     def test_fast_writers_are_refused_and_a_delete_frees_space(self):
         m = self.member()

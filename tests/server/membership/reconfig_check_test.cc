@@ -52,6 +52,9 @@ class ReconfigCheckTest : public ::testing::Test {
   absl::Status AddLearner() {
     return Ask([&](const Connections& c) { return MayAddLearner(*cluster_, c); });
   }
+  absl::Status Promote(uint64_t id) {
+    return Ask([&](const Connections& c) { return MayPromote(*cluster_, c, id); });
+  }
   absl::Status Remove(uint64_t id) {
     return Ask([&](const Connections& c) { return MayRemove(*cluster_, c, id); });
   }
@@ -135,10 +138,10 @@ TEST_F(ReconfigCheckTest, LearnersMayAlwaysBeRemoved) {
 TEST_F(ReconfigCheckTest, PromotionNeedsStartedVoters) {
   Add(1);
   Add(2, /*started=*/true, /*learner=*/true);
-  EXPECT_TRUE(MayPromote(*cluster_, 2).ok());
+  EXPECT_TRUE(Promote(2).ok());
   Add(3, /*started=*/false);
   Add(4, /*started=*/false);
-  EXPECT_TRUE(Is(MayPromote(*cluster_, 2), ErrorId::kMemberNotEnoughStarted));
+  EXPECT_TRUE(Is(Promote(2), ErrorId::kMemberNotEnoughStarted));
 }
 
 }  // namespace

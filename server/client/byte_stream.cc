@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <climits>
 #include <cstring>
+#include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/cord.h"
@@ -24,6 +25,8 @@ namespace {
 
 // One wait in poll: the deadline is looked at again after it.
 constexpr absl::Duration kPollMax = absl::Minutes(1);
+// As in Go, the next address is tried beside one that has been silent for so long.
+constexpr absl::Duration kNextAddressAfter = absl::Milliseconds(300);
 
 absl::Status SystemError(const char* what, int error) {
   return absl::UnavailableError(absl::StrCat(what, ": ", strerror(error)));
@@ -31,17 +34,37 @@ absl::Status SystemError(const char* what, int error) {
 
 int IntSize(size_t size) { return static_cast<int>(std::min<size_t>(size, INT_MAX)); }
 
-absl::StatusOr<std::unique_ptr<ByteStream>> DialAddress(const addrinfo& address,
-                                                        const base::Clock& clock,
-                                                        absl::Duration deadline) {
-  const int fd = socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+// `address` is numeric. ConnectResult tells the outcome.
+absl::StatusOr<std::unique_ptr<ByteStream>> StartConnect(const std::string& address, uint16_t port,
+                                                         const base::Clock& clock) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
+  addrinfo* found = nullptr;
+  if (getaddrinfo(address.c_str(), absl::StrCat(port).c_str(), &hints, &found) != 0) {
+    return absl::UnavailableError("not an address: " + address);
+  }
+  const absl::Cleanup release = [found] { freeaddrinfo(found); };
+  const int fd = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return SystemError("socket", errno);
   auto stream = std::make_unique<ByteStream>(fd, clock);
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);  // optional
-  if (connect(fd, address.ai_addr, address.ai_addrlen) == 0) return stream;
-  if (errno != EINPROGRESS) return SystemError("connect", errno);
-  ETCDD_RETURN_IF_ERROR(stream->FinishConnect(deadline));
+  if (connect(fd, found->ai_addr, found->ai_addrlen) == 0 || errno == EINPROGRESS) return stream;
+  return SystemError("connect", errno);
+}
+
+// Takes a stream whose connect has ended; null if there is none within `wait`.
+std::unique_ptr<ByteStream> TakeEnded(std::vector<std::unique_ptr<ByteStream>>* connecting,
+                                      absl::Duration wait) {
+  std::vector<pollfd> sockets;
+  for (const auto& stream : *connecting) sockets.push_back({stream->socket(), POLLOUT, 0});
+  const auto milliseconds = static_cast<int>(absl::ToInt64Milliseconds(wait)) + 1;
+  if (poll(sockets.data(), sockets.size(), milliseconds) <= 0) return nullptr;
+  const auto ready = std::ranges::find_if(sockets, [](pollfd one) { return one.revents != 0; });
+  const auto ended = connecting->begin() + (ready - sockets.begin());
+  std::unique_ptr<ByteStream> stream = std::move(*ended);
+  connecting->erase(ended);
   return stream;
 }
 
@@ -68,8 +91,7 @@ Expired ExpiredIn(const absl::Status& error) {
                                                              : Expired::kNone;
 }
 
-absl::Status ByteStream::FinishConnect(absl::Duration deadline) {
-  ETCDD_RETURN_IF_ERROR(Await(POLLOUT, deadline));
+absl::Status ByteStream::ConnectResult() const {
   int error = 0;
   socklen_t size = sizeof error;
   ETCDD_CHECK(getsockopt(socket(), SOL_SOCKET, SO_ERROR, &error, &size) == 0);
@@ -168,17 +190,23 @@ absl::StatusOr<std::unique_ptr<ByteStream>> DialTcp(const std::string& host, uin
     return absl::DeadlineExceededError(absl::StrCat("lookup ", host, ": i/o timeout"));
   }
   if (!addresses->ok()) return absl::UnavailableError(addresses->status().message());
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
   absl::Status last = absl::UnavailableError(absl::StrCat("lookup ", host, ": no address"));
-  for (const std::string& address : **addresses) {
-    addrinfo* found = nullptr;
-    if (getaddrinfo(address.c_str(), absl::StrCat(port).c_str(), &hints, &found) != 0) continue;
-    const absl::Cleanup release = [found] { freeaddrinfo(found); };
-    auto stream = DialAddress(*found, clock, deadline);
-    if (stream.ok()) return stream;
-    last = stream.status();
+  std::vector<std::unique_ptr<ByteStream>> connecting;
+  for (auto next = (*addresses)->begin(); next != (*addresses)->end() || !connecting.empty();) {
+    const absl::Duration left = deadline - clock.Monotonic();
+    if (left <= absl::ZeroDuration()) return absl::DeadlineExceededError("deadline exceeded");
+    if (next != (*addresses)->end()) {
+      auto started = StartConnect(*next++, port, clock);
+      if (!started.ok()) {
+        last = started.status();
+        continue;
+      }
+      connecting.push_back(*std::move(started));
+    }
+    auto ended = TakeEnded(&connecting, std::min(left, kNextAddressAfter));
+    if (ended == nullptr) continue;
+    last = ended->ConnectResult();
+    if (last.ok()) return ended;
   }
   return last;
 }

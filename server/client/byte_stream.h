@@ -34,8 +34,8 @@ class ByteStream {
   // Takes over a non-blocking socket. `clock` must outlive the stream.
   ByteStream(int fd, const base::Clock& clock) : socket_(fd), clock_(clock) {}
 
-  // Waits until a connect that is under way has come to its end.
-  absl::Status FinishConnect(absl::Duration deadline);
+  // Requires: the connect has ended, so that poll shows the socket as writable.
+  absl::Status ConnectResult() const;
   // As a client of the server `host`, a name or an IP address. Unavailable when the TLS handshake
   // fails. The stream may outlive `tls`.
   absl::Status Handshake(net::TlsClientContext& tls, const std::string& host,

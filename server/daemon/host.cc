@@ -34,8 +34,7 @@ constexpr absl::Duration kEarlyCallCountsFor = absl::Seconds(1);
 DaemonHost::DaemonHost(const Parts& parts)
     : parts_(parts),
       caller_names_(parts_.loop),
-      // A name may go while its member runs. An address that has gone to a stranger does no harm:
-      // members verify who answers.
+      // A name may go while its member runs. Its address is kept until a stranger answers there.
       dialer_({parts_.loop,
                [this](int fd, const net::DialTarget& target) {
                  return net::NewTlsClientStream(fd, dial_tls_.get(), target.host);

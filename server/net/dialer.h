@@ -74,6 +74,9 @@ class Dialer {
   // as the one dialled. `address`: numeric; empty: the system chooses.
   void SetLocalAddress(const std::string& address);
 
+  // Another server has answered at the address of `host`.
+  void NoteStranger(const std::string& host) { resolver_.ForgetIfGone(host); }
+
   EventLoop& loop() const { return *options_.loop; }
   // Scratch of the loop's clients, used within one call only.
   const ReceiveBuffer& receive_buffer() const { return receive_buffer_; }

@@ -34,6 +34,11 @@ std::shared_ptr<void> Resolver::Resolve(const std::string& name, Done done) {
   return caller;
 }
 
+void Resolver::ForgetIfGone(const std::string& name) {
+  const auto known = names_.find(name);
+  if (known != names_.end() && known->second.is_gone) known->second.last_good.clear();
+}
+
 void Resolver::Tell(const Callers& callers, const os::HostAnswer& answer) {
   for (const std::weak_ptr<Done>& caller : callers) {
     if (const std::shared_ptr<Done> done = caller.lock()) (*done)(answer);
@@ -67,6 +72,7 @@ void Resolver::OnAnswer(const std::string& name, os::HostAnswer answer) {
   Name& known = names_.at(name);
   known.under_way = false;
   loop_->Cancel(std::exchange(known.slow_timer, 0));
+  known.is_gone = !answer.ok() && (known.is_gone || absl::IsNotFound(answer.status()));
   if (answer.ok()) {
     known.last_good = *answer;
   } else if (absl::IsNotFound(answer.status()) && options_.gone_names == GoneNames::kForget) {

@@ -45,11 +45,14 @@ class Resolver {
   // deadline of its own, and gives up by destroying the result.
   using Done = absl::AnyInvocable<void(const os::HostAnswer&)>;
   [[nodiscard]] std::shared_ptr<void> Resolve(const std::string& name, Done done);
+  // Drops the last good answer if the name does not exist, whatever Options::gone_names says.
+  void ForgetIfGone(const std::string& name);
 
  private:
   using Callers = std::vector<std::weak_ptr<Done>>;
   struct Name {
     std::vector<std::string> last_good;  // empty: none
+    bool is_gone = false;                // the system has said so since that answer
     bool under_way = false;
     base::TimerId slow_timer = 0;  // set while a look-up is under way and not slow yet
     Callers callers;

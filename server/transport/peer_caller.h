@@ -26,6 +26,7 @@ class PeerCaller : private net::Http1AnswerHandler {
   absl::Status Connect(absl::Duration idle_wait_max) {
     Disconnect();
     ETCDD_ASSIGN_OR_RETURN(const net::DialTarget target, net::ParseDialUrl(url_));
+    dialled_host_ = target.host;
     client_ =
         net::Http1Client::New({context_->dialer, target, context_->timeouts.dial, idle_wait_max});
     return absl::OkStatus();
@@ -57,6 +58,9 @@ class PeerCaller : private net::Http1AnswerHandler {
     context_->self.NoteRefused(asked_as_, sender_);
     const bool is_starting = status_ == 503 && sender_.cluster_id == 0;
     if (!is_starting) host_->OnWrongPeer(url_, sender_, verified);
+    if (!is_starting || sender_.activity == membership::Activity::kSeeksCluster) {
+      context_->dialer->NoteStranger(dialled_host_);
+    }
     OnFailed(verified);
   }
   void OnBody(std::string_view piece) override {
@@ -66,6 +70,7 @@ class PeerCaller : private net::Http1AnswerHandler {
   Context* const context_;
   PeerHost* const host_;
   std::string url_;
+  std::string dialled_host_;
   membership::PeerIdentity asked_as_;
   std::shared_ptr<net::Http1Client> client_;
   // Of the answer; valid from OnHead on.

@@ -76,6 +76,22 @@ class HangingNamesTest(proxies.ProxyTest):
         second.start()
         self.put_somewhere([first], b"k", b"v")
 
+    def test_the_address_of_a_deleted_name_is_used_until_a_stranger_has_it(self):
+        own_network.overlay("/etc/nsswitch.conf", "hosts: files\n")
+        first, _, gone = self.by_names()
+        self.know("m0.test", "m1.test")
+        gone.kill()
+        since = len(first.log_text())
+        own = gone.peer_url.replace("m2.test", "127.0.0.1")
+        gone.args += ["--initial-advertise-peer-urls", own]
+        gone.start()
+        self.until("a connection", lambda: "established TCP" in first.log_text()[since:])
+        gone.kill()
+        gone.data_dir += ".new"
+        gone.args += ["--name", "new", "--initial-cluster", f"new={own}",
+                      "--initial-cluster-state", "auto"]
+        self.client(gone.start()).put(b"k", b"v")
+
     def test_a_member_stops_while_discovery_hangs(self):
         for flags in (
             ["--discovery-srv", "dead.test", "--initial-advertise-peer-urls", "http://m0.test:1"],

@@ -12,6 +12,7 @@ import case
 import certificates
 import member
 import own_network
+from doctor_case import utl
 
 _PTR = 12
 
@@ -80,6 +81,15 @@ class PeerNamesTest(case.MemberTest):
             for m in cluster.members:
                 m.args = [word.replace("127.0.0.1", "peers.test") for word in m.args]
             self.client(cluster.start().members[0]).put(b"k", b"v")
+
+    def test_the_tool_passes_an_address_that_does_not_answer(self):
+        own_network.overlay("/etc/hosts", "::1 peers.test\n127.0.0.1 localhost peers.test\n")
+        port = int(self.member().start().endpoint.rpartition(":")[2])
+        # The kernel drops the SYN at a listener whose queue is full.
+        with (socket.create_server(("::1", port), family=socket.AF_INET6, backlog=0),
+              socket.create_connection(("::1", port))):
+            done = utl("du", "--endpoints", f"peers.test:{port}")
+        self.assertEqual(done.returncode, 0, done.stderr)
 
 
 if __name__ == "__main__":

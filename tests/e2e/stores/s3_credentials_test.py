@@ -1,5 +1,7 @@
 """Where the store's credentials come from. Each service that gives them is the mock on loopback."""
 
+import http.server
+import threading
 import unittest
 
 import member
@@ -137,6 +139,20 @@ class RolesTest(MockTest):
         store = self.instance(f"http://LOCALHOST:{self.server.port}", no_proxy="", NO_PROXY="",
                               http_proxy=f"http://127.0.0.1:{member.free_port()}")
         self.assert_ok(store.call("check", "read"))
+
+
+class ProxyTest(MockTest):
+    def test_a_refusal_names_the_proxy(self):
+        # It answers every request with 501.
+        proxy = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0),
+                                                         http.server.BaseHTTPRequestHandler))
+        threading.Thread(target=proxy.serve_forever, args=[0.01]).start()
+        self.addCleanup(proxy.shutdown)
+        store = self.store(variables={
+            "AWS_ENDPOINT_URL_S3": "https://s3.test",
+            "no_proxy": "", "NO_PROXY": "",
+            "https_proxy": f"http://127.0.0.1:{proxy.server_port}"})
+        self.assert_error(store.call("check", "read"), "UNAVAILABLE", "proxy has refused")
 
 
 if __name__ == "__main__":

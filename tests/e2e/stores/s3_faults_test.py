@@ -209,9 +209,13 @@ class LockedBucketTest(MockTest):
 
     def test_checks_leave_one_version_and_no_delete_marker(self):
         self.server.versioned = True
+        requests = []
+        self.server.choose = requests.append
         for _ in range(3):
             self.assert_ok(self.store().call("check", "write"))
-        self.assertEqual((self.server.counts["put"], self.server.counts["delete"]), (1, 0))
+        self.assertEqual(list(self.server.objects), ["etcd/.probe"])
+        changes = [one.kind for one in requests if one.key == "etcd/.probe" and one.kind != "get"]
+        self.assertEqual(changes, ["put"])
 
     def test_a_probe_that_stays_does_not_prove_the_right_to_write(self):
         self.server.versioned = True
@@ -224,19 +228,16 @@ class LockedBucketTest(MockTest):
 
     def test_the_check_needs_no_multipart_upload(self):
         self.server.versioned = True
-        self.server.choose = lambda request: (
-            error(403, "AccessDenied") if request.kind == "begin" else None)
-        for _ in range(2):
-            self.assert_ok(self.store().call("check", "write"))
-
-    def test_checks_that_cannot_abort_leave_one_upload(self):
-        self.server.versioned = True
-        self.server.choose = lambda request: (
-            error(403, "AccessDenied") if request.kind == "abort" else None)
         store = self.store()
-        for _ in range(4):
-            self.assert_ok(store.call("check", "write"))
-        self.assertEqual(len(self.server.uploads), 1)
+        for denied in "abort", "begin":
+            self.server.choose = lambda request, denied=denied: (
+                error(403, "AccessDenied") if request.kind == denied else None)
+            for _ in range(3):
+                self.assert_ok(store.call("check", "write"))
+        self.assertEqual((list(self.server.objects), self.server.uploads), (["etcd/.probe"], {}))
+        self.server.choose = lambda request: (
+            error(403, "AccessDenied") if request.kind in ("put", "begin") else None)
+        self.assert_error(store.call("check", "write"), "PERMISSION_DENIED")
 
     def test_the_check_passes_when_another_member_is_quicker(self):
         def other_member(request):

@@ -37,6 +37,8 @@ HttpRequest Address(const Endpoint& bucket, const BucketRequest& request) {
   if (const std::string md5 = http.method == "PUT" ? Md5(http.body) : ""; !md5.empty()) {
     http.headers["content-md5"] = absl::Base64Escape(md5);
   }
+  if (request.has_wrong_digest)
+    http.headers["content-md5"] = absl::Base64Escape("not the real MD5");
   return http;
 }
 
@@ -98,6 +100,7 @@ absl::StatusOr<HttpAnswer> BucketClient::Attempt(const BucketRequest& request, b
   if (request.headers.contains("range") && (succeeded || answer.status == 416)) return answer;
   const std::optional<ServiceError> error = ParseServiceError(answer.body);
   if (succeeded && !error.has_value()) return answer;
+  if (request.has_wrong_digest && error && error->code.ends_with("Digest")) return answer;
   if (error.has_value() || answer.status >= 500 || answer.status == 429) answered_ = true;
   *expired = error.has_value() && error->code == "ExpiredToken";
   return ExplainRefusal(

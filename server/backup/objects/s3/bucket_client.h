@@ -28,6 +28,8 @@ struct BucketRequest {
   Query query = {};
   HttpHeaders headers = {};
   std::string_view body = {};
+  // The server checks the permissions of such a PUT, and stores nothing. That counts as success.
+  bool has_wrong_digest = false;
 };
 
 class BucketClient {

@@ -199,6 +199,10 @@ class HttpClient::Connection {
       return absl::UnavailableError(
           absl::StrCat("the answer has more than ", kAnswerBytesMax, " bytes"));
     }
+    if (const long status = Info<long>(CURLINFO_HTTP_CONNECTCODE); status >= 300) {
+      return absl::UnavailableError(absl::StrCat("the proxy has refused with status ", status,
+                                                 "; check HTTPS_PROXY and NO_PROXY"));
+    }
     std::string text = curl_.easy_strerror(code);
     if (const auto error = static_cast<int>(Info<long>(CURLINFO_OS_ERRNO));
         code == CURLE_COULDNT_CONNECT && error != 0) {

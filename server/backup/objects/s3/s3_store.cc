@@ -1,7 +1,6 @@
 #include "server/backup/objects/s3/s3_store.h"
 
 #include <algorithm>
-#include <atomic>
 #include <iterator>
 #include <map>
 #include <utility>
@@ -165,12 +164,15 @@ class S3Store final : public ObjectStore {
 
   // A bucket with versions or locks keeps the probe, which other credentials may have written.
   absl::Status CheckWriteBeside(const std::string& probe) {
-    bool may_abort = may_abort_;
-    if (!may_abort) return absl::OkStatus();  // each test would leave an upload behind
-    const absl::Status begun = TryUpload(&client_, KeyOf(".probe-upload"), &may_abort);
-    may_abort_ = may_abort;
-    if (!absl::IsPermissionDenied(begun)) return absl::OkStatus();
-    // A policy may allow only the names and the kinds of upload that the backup needs.
+    const absl::Status tried = client_.Call({.action = "s3:PutObject",
+                                             .method = "PUT",
+                                             .key = KeyOf(".probe-upload"),
+                                             .headers = client_.settings().creation_headers,
+                                             .body = "probe",
+                                             .has_wrong_digest = true},
+                                            [](HttpAnswer&) { return absl::OkStatus(); });
+    if (!absl::IsPermissionDenied(tried)) return absl::OkStatus();
+    // A policy may allow only the names that the backup has always needed.
     absl::Status written = WriteProbe(probe);
     return absl::IsPermissionDenied(written) ? written : absl::OkStatus();
   }
@@ -205,7 +207,6 @@ class S3Store final : public ObjectStore {
   }
 
   BucketClient client_;
-  std::atomic<bool> may_abort_ = true;
 };
 
 }  // namespace

@@ -89,11 +89,7 @@ class Upload final : public ObjectWriter {
   Upload(BucketClient* client, std::string key) : client_(client), key_(std::move(key)) {}
   ~Upload() override {
     // What stays is for RemoveAbandoned.
-    Abort().IgnoreError();
-  }
-
-  absl::Status Abort() {
-    return id_.empty() ? absl::OkStatus() : AbortUpload(client_, key_, std::exchange(id_, ""));
+    if (!id_.empty()) AbortUpload(client_, key_, id_).IgnoreError();
   }
 
   absl::Status Append(std::string_view bytes) override {
@@ -116,18 +112,6 @@ class Upload final : public ObjectWriter {
   absl::Status Commit() override {
     if (status_.ok()) status_ = id_.empty() ? PutWhole() : Complete();
     return std::exchange(status_, absl::FailedPreconditionError("the writer has ended"));
-  }
-
-  absl::Status Begin() {
-    return Call({.action = "s3:PutObject",
-                 .method = "POST",
-                 .key = key_,
-                 .query = {{"uploads", ""}},
-                 .headers = CreationHeaders()},
-                [this](HttpAnswer& answer) -> absl::Status {
-                  ETCDD_ASSIGN_OR_RETURN(id_, ParseUploadId(answer.body));
-                  return absl::OkStatus();
-                });
   }
 
  private:
@@ -167,6 +151,18 @@ class Upload final : public ObjectWriter {
                     absl::FunctionRef<absl::Status(HttpAnswer&)> accept) {
     const absl::Status status = client_->Call(request, accept);
     return absl::IsNotFound(status) ? absl::UnavailableError(status.message()) : status;
+  }
+
+  absl::Status Begin() {
+    return Call({.action = "s3:PutObject",
+                 .method = "POST",
+                 .key = key_,
+                 .query = {{"uploads", ""}},
+                 .headers = CreationHeaders()},
+                [this](HttpAnswer& answer) -> absl::Status {
+                  ETCDD_ASSIGN_OR_RETURN(id_, ParseUploadId(answer.body));
+                  return absl::OkStatus();
+                });
   }
 
   absl::Status SendPart() {
@@ -228,13 +224,6 @@ absl::StatusOr<std::unique_ptr<ObjectReader>> NewDownload(BucketClient* client, 
 
 std::unique_ptr<ObjectWriter> NewUpload(BucketClient* client, std::string key) {
   return std::make_unique<Upload>(client, std::move(key));
-}
-
-absl::Status TryUpload(BucketClient* client, std::string key, bool* may_abort) {
-  Upload upload(client, std::move(key));
-  ETCDD_RETURN_IF_ERROR(upload.Begin());
-  *may_abort = !absl::IsPermissionDenied(upload.Abort());
-  return absl::OkStatus();
 }
 
 absl::Status AbortUpload(BucketClient* client, const std::string& key, const std::string& id) {

@@ -26,10 +26,6 @@ absl::StatusOr<std::unique_ptr<ObjectReader>> NewDownload(BucketClient* client, 
 // One PUT for a short object, a multipart upload for a long one.
 std::unique_ptr<ObjectWriter> NewUpload(BucketClient* client, std::string key);
 
-// Begins a multipart upload and aborts it. It needs the right to write, and leaves no version.
-// Sets `may_abort` if the upload has begun.
-absl::Status TryUpload(BucketClient* client, std::string key, bool* may_abort);
-
 // OK when the upload is gone already.
 absl::Status AbortUpload(BucketClient* client, const std::string& key, const std::string& id);
 

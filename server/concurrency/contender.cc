@@ -149,6 +149,13 @@ void Contender::OnFirst(int64_t version) {
   RunTxn(parts_, Admitted(), txn,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> written) {
            if (self->over_) return;
+           // Nobody would repeat a request that fails so, and its key would keep the first place.
+           if (written.status().message() == base::ApiError(base::ErrorId::kNoSpace).message()) {
+             self->parts_.member->strand().PostAfter(kRetryInterval, [self] {
+               if (!self->over_) self->Verify();
+             });
+             return;
+           }
            if (!written.ok()) return self->Fail(written.status());
            if (written->succeeded()) return self->Win();
            // It was withdrawn just now, and this request has not left.

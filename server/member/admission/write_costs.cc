@@ -1,6 +1,7 @@
 #include "server/member/admission/write_costs.h"
 
 #include <algorithm>
+#include <map>
 #include <vector>
 
 #include "mvcc/store/read_budget.h"
@@ -154,6 +155,26 @@ Deletion MeasureDeletion(const TxnRequest& txn, const mvcc::Store& store) {
 }
 
 TxnRequest ReadsOf(const TxnRequest& txn) { return ReadsAfter({}, txn); }
+
+uint64_t OwnPairBytes(const TxnRequest& txn, uint64_t enough) {
+  constexpr uint64_t kOtherFieldsBytes = 12;  // tags, lengths and revisions
+  std::map<std::string_view, uint64_t> value_bytes;
+  const auto bytes = [&](const RequestOp& op) -> uint64_t {
+    if (op.has_request_put()) value_bytes[op.request_put().key()] = op.request_put().value().size();
+    const auto& range = op.request_range();
+    if (!op.has_request_range() || range.count_only() || range.revision() > 0) return 0;
+    const Keys wanted{range.key(), range.range_end()};
+    uint64_t sum = 0;
+    int64_t pairs = 0;
+    for (auto put = value_bytes.lower_bound(wanted.key);
+         put != value_bytes.end() && wanted.Contains({put->first, {}}); ++put) {
+      sum += kOtherFieldsBytes + put->first.size() + (range.keys_only() ? 0 : put->second);
+      if (++pairs == range.limit()) break;
+    }
+    return sum;
+  };
+  return apply::CostOfWorstPath(txn, bytes, enough);
+}
 
 uint64_t KeptValueBytes(const TxnRequest& txn, const mvcc::Store& store, uint64_t enough) {
   const mvcc::ReadTxn now = store.NewReadTxn();

@@ -30,6 +30,12 @@ ProposalId Refuse(absl::Status status, Done done) {
   return 0;
 }
 
+absl::Status ReplyTooLong(uint64_t bytes_max) {
+  return absl::ResourceExhaustedError(
+      absl::StrCat("etcdserver: nothing is changed: the reply would take more than the ", bytes_max,
+                   " bytes that this member has memory for; ask for fewer keys at a time"));
+}
+
 }  // namespace
 
 // A change that waits, with copies of what its caller had lent.
@@ -116,21 +122,24 @@ uint64_t Writes::ReplyBytesMax(const Change& change) const {
 // An error after the change would read as if nothing had happened. The index does not know the
 // lengths of values on disk, so a reply that might not fit is read once on trial.
 ProposalId Writes::CheckReply(const Change& change, Done done) {
-  using Trial = std::optional<etcdserverpb::TxnRequest>;
-  const auto measure = [bytes = apply::ReplyBytes::AtMost(*parts_.store, options_.value_bytes_max),
-                        bytes_max = ReplyBytesMax(change)](const auto& txn) {
-    return bytes.Of(txn) <= bytes_max ? Trial() : ReadsOf(txn);
-  };
+  using Trial = absl::StatusOr<std::optional<etcdserverpb::TxnRequest>>;
   const auto reads = [](const etcdserverpb::RequestOp& op) {
     return op.has_request_range() || op.request_put().prev_kv() ||
            op.request_delete_range().prev_kv();
   };
   const bool is_long = change.wide != nullptr && apply::AnyOp(change.txn, reads);
-  return AfterMeasuring(change, is_long, std::move(done), measure,
-                        [this](const Change& same, Trial trial, Done then) {
-                          return trial ? TryReply(same, *std::move(trial), std::move(then))
-                                       : SizeDeletion(same, std::move(then));
-                        });
+  const auto measure = [bytes = apply::ReplyBytes::AtMost(*parts_.store, options_.value_bytes_max),
+                        bytes_max = ReplyBytesMax(change), is_long](const auto& txn) -> Trial {
+    if (is_long && OwnPairBytes(txn, bytes_max) > bytes_max) return ReplyTooLong(bytes_max);
+    if (bytes.Of(txn) <= bytes_max) return std::nullopt;
+    return ReadsOf(txn);
+  };
+  const auto decide = [this](const Change& same, Trial trial, Done then) {
+    if (!trial.ok()) return Refuse(DenialOr(trial.status(), same.who, same.txn), std::move(then));
+    return trial->has_value() ? TryReply(same, **std::move(trial), std::move(then))
+                              : SizeDeletion(same, std::move(then));
+  };
+  return AfterMeasuring(change, is_long, std::move(done), measure, decide);
 }
 
 ProposalId Writes::TryReply(const Change& change, etcdserverpb::TxnRequest reads, Done done) {
@@ -147,10 +156,7 @@ ProposalId Writes::TryReply(const Change& change, etcdserverpb::TxnRequest reads
       held->id = SizeDeletion(held->change(), std::move(held->done));
       return;
     }
-    absl::Status too_long = absl::ResourceExhaustedError(
-        absl::StrCat("etcdserver: nothing is changed: the reply would take more than the ",
-                     ReplyBytesMax(held->change()),
-                     " bytes that this member has memory for; ask for fewer keys at a time"));
+    absl::Status too_long = ReplyTooLong(ReplyBytesMax(held->change()));
     held->done(DenialOr(std::move(too_long), held->who, *held->txn), {});
   };
   parts_.reads->ReadOnlyTxn({.request = &held->reads,

@@ -8,6 +8,7 @@ import unittest
 import grpc
 
 import api
+import http_pages
 import member
 import polling
 from case import MemberTest
@@ -281,6 +282,24 @@ class LockElectionTest(MemberTest):
                             api.CampaignRequest(name=b"e", lease=2, value=b"w"), b"e/", 2)
         other.close()
         Script(client).until_keys(b"e/", 1)
+
+    def test_a_repeated_request_outlasts_the_space_alarm(self):
+        cluster = self.enterContext(member.Cluster(2)).start()
+        client = self.client(cluster.members[0])
+        for lease in (1, 2):
+            client.grant(1000, lease)
+        held = client.Lock(api.LockRequest(name=b"l", lease=1), timeout=_PATIENCE)
+        client.put(b"l/2", b"", lease=2)  # as its first request has, at a member that is gone
+        again = client.Lock.future(api.LockRequest(name=b"l", lease=2), timeout=_PATIENCE)
+        polling.until("its wait", lambda: http_pages.metric(
+            http_pages.fetch(cluster.members[0].port, "/metrics")[2],
+            "etcd_debugging_mvcc_watcher_total"), _PATIENCE)
+        activate, deactivate, no_space = 1, 2, 1
+        client.alarm(activate, 1, no_space)
+        client.Unlock(api.UnlockRequest(key=held.key), timeout=_PATIENCE)
+        self.assertRaises(grpc.FutureTimeoutError, again.result, timeout=0.5)
+        client.alarm(deactivate, 1, no_space)
+        self.assertEqual(again.result().key, b"l/2")
 
     def test_locks_exclude_each_other_on_all_members(self):
         """Each of nine contenders on three members holds the lock once; no two at a time."""

@@ -184,6 +184,13 @@ class WideTxnTest(case.ProcessesTest):
                              timeout=120)
         self.assertFalse(client.get(b"done").kvs)
 
+    def test_what_it_reads_of_its_own_puts_counts_too(self):
+        client = self.client(self.member(f"--memory-limit-bytes={128 << 20}").start())
+        request = txn([{"request_put": {"key": b"k", "value": bytes(200)}}], [GET] * 120_000)
+        self.assert_code(grpc.StatusCode.RESOURCE_EXHAUSTED, "nothing is changed", client.Txn,
+                         request.SerializeToString(), timeout=120)
+        self.assertFalse(client.get(b"k").kvs)
+
     def test_as_json(self):
         m = self.member().start()
         ops = [{"request_put": {"key": base64.b64encode(key).decode()}} for key in KEYS]

@@ -10,7 +10,7 @@ etcdd_library(
     terminal.h restore_warning.h migrate/tls_advice.h
   DEPENDS etcdd_backup etcdd_base absl::status absl::statusor absl::strings
   PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_replay etcdd_mvcc etcdd_proto etcdd_raft
-    etcdd_rocks_backend etcdd_member etcdd_wal)
+    etcdd_rocks_backend etcdd_member etcdd_memory etcdd_wal)
 
 # The commands for archives, and undo.
 etcdd_library(

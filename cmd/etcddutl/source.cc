@@ -14,6 +14,8 @@
 #include "server/config/data_dir.h"
 #include "server/datadir/owner.h"
 #include "server/health/advice.h"
+#include "server/os/memory/memory_budget.h"
+#include "server/os/memory/memory_limit.h"
 #include "server/start/bootstrap.h"
 #include "wal/synced_end.h"
 #include "wal/wal.h"
@@ -102,7 +104,12 @@ backup::Offline ThisMachine() {
   backup::Offline offline;
   offline.fs = fs;
   offline.clock = clock;
-  offline.open_backend = [](const std::string& path) { return mvcc::OpenRocksBackend(path, {}); };
+  offline.open_backend = [](const std::string& path) {
+    const uint64_t limit = server::FindMemoryLimit(*fs).bytes;
+    const server::MemoryBudget budget =
+        limit > 0 ? server::DivideMemory(limit) : server::MemoryBudget();
+    return mvcc::OpenRocksBackend(path, {budget.block_cache_bytes, budget.write_buffer_bytes});
+  };
   return offline;
 }
 

@@ -538,6 +538,9 @@ TEST(ClusterPlanTest, AMemberThatHasFailedOverDoesNotStartWhileItsOldClusterServ
   EXPECT_EQ(NextStep(facts, {}).action, Action::kStart);
   facts.machines[0].is_left_behind = true;
   EXPECT_TRUE(NextStep(facts, {}).text.starts_with("m4 has failed over"));
+  facts.machines[0].is_left_behind = false;
+  facts.machines[0].fault = "no route";
+  EXPECT_EQ(NextStep(facts, {}).action, Action::kRefuse);
 }
 
 TEST(ClusterPlanTest, OnlyAFlagStartsADisabledMemberWhileTheDataOfAnotherIsMissing) {

@@ -50,10 +50,15 @@ int64_t HighestArchivedRevision(const server::BackupConfig& config, RestoreWarni
     ETCDD_ASSIGN_OR_RETURN(const archive::Catalog catalog, archive::ReadCatalog(*store));
     return replay::HighestRevision(catalog);
   });
-  if (const Revision* const revision = call.Await(kOwnArchiveWaitMax)) return revision->value_or(0);
+  const Revision* const revision = call.Await(kOwnArchiveWaitMax);
+  if (revision != nullptr && revision->ok()) return **revision;
+  const std::string why =
+      revision == nullptr
+          ? "has not answered within " + absl::FormatDuration(kOwnArchiveWaitMax)
+          : absl::StrCat("cannot be read (", ForTerminal(std::string(revision->status().message())),
+                         ")");
   warnings->push_back({WarningKind::kRevisionMayRepeat,
-                       absl::StrCat("the member's own archive has not answered within ",
-                                    absl::FormatDuration(kOwnArchiveWaitMax),
+                       absl::StrCat("the member's own archive ", why,
                                     ", so the new revision may not be above its revisions")});
   return 0;
 }

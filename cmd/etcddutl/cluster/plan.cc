@@ -239,6 +239,12 @@ class Planner {
       if (WouldStopServingMembers(*m, facts_)) {
         return Do(Action::kRefuse, *m, m->name, " ", kWouldStopOthers);
       }
+      // Only the files of a serving member tell whether that failover has removed it.
+      const auto is_witness = [](const Machine& one) { return one.serves && one.IsReached(); };
+      const Machine* const serving = Find(members_, [](const Machine& one) { return one.serves; });
+      if (m->has_failed_over && serving != nullptr && Find(members_, is_witness) == nullptr) {
+        return Unreached(*serving);
+      }
       if (m->is_installed) return Start(*m);
       if (m->role != Role::kNone || m->was_added || m->is_in_settings) {
         return IfQuorumIsHeld(Start(*m));

@@ -41,6 +41,7 @@ constexpr const char* kFileVariables[] = {"ETCD_CERT_FILE",
                                           "ETCD_PEER_CRL_FILE",
                                           "ETCD_PEER_TLS_SECRET_FILE",
                                           "ETCD_JOIN_SECRET_FILE",
+                                          "ETCD_ROOT_PASSWORD_FILE",
                                           "ETCD_BACKUP_KEY_FILE"};
 
 init::Variables VariablesOf(const std::string& text) { return InstalledVariables(text); }

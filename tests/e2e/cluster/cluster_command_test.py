@@ -206,11 +206,14 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         self.assertIn(".wants", m1.do("cat /run/synced"))
         desk.do("etcddutl cluster status")
 
-        m1.do("openssl rand -hex 32 >/etc/jwt.key")
+        m1.do("openssl rand -hex 32 | tee /etc/password >/etc/jwt.key")
+        desk.do("echo ETCD_ROOT_PASSWORD_FILE=/etc/password >>cluster/m1/etcdd.env")
         desk.do("echo ETCD_AUTH_TOKEN=jwt,sign-method=HS256,priv-key=/etc/jwt.key "
                 ">>cluster/m1/etcdd.env && sed -i s,/backups/etcd,/backups/etcd/2027/a, "
                 f"cluster/m1/etcdd.env && {APPLY} --allow-downtime")
-        m1.do("mv /etc/jwt.key /etc/jwt.old")
+        m1.do("mv /etc/password /etc/password.old")
+        self.fails("etcddutl cluster status", "would not start again", "/etc/password")
+        m1.do("mv /etc/password.old /etc/password && mv /etc/jwt.key /etc/jwt.old")
         for command in APPLY, "etcddutl cluster status":
             self.fails(command, "would not start again", "/etc/jwt.key")
         before = self.processes()

@@ -229,6 +229,15 @@ class RestoreTest(SettingsCase):
                               timeout=30 + 2 * member.PATIENCE_SECONDS, check=True)
         self.assertIn("archive has not answered", done.stderr)
 
+    def test_a_snapshot_restore_warns_of_an_archive_that_it_cannot_read(self):
+        file = self.snapshot(2)
+        self.m.terminate()
+        shutil.rmtree(self.archive)
+        os.symlink(self.archive, self.archive)
+        done = subprocess.run([backup_case.utl_binary(), "restore", file, "--yes", *self.settings],
+                              capture_output=True, text=True, check=True)
+        self.assertIn("archive cannot be read", done.stderr)
+
     def test_a_timeout_of_the_share_costs_the_automatic_restore_no_upload(self):
         self.m.terminate()
         log = max(pathlib.Path(self.archive).glob("*/*/log/**/*.*")).relative_to(self.archive)

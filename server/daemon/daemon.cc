@@ -334,18 +334,12 @@ class Daemon {
     }
   }
 
-  // A snapshot from the leader is loaded beside the old database. It brings no garbage.
-  uint64_t SnapshotBytes() const {
-    const ClusterFacts& facts = server_->overview().facts();
-    uint64_t bytes = server_->backend().SizeInUseBytes();
-    if (!facts.Of(server_->identity().member_id).is_behind) return bytes;
-    for (const MemberFacts& other : facts.members) bytes = std::max(bytes, other.size_bytes);
-    return bytes;
-  }
-
   void Report(base::Conditions* out) {
     wal_space_.Report(/*spare_bytes=*/0, out);
-    data_space_.Report(SnapshotBytes(), out);
+    // An image from the leader is loaded beside the old storage. It brings no garbage.
+    data_space_.Report(server_->overview().facts().SnapshotBytesFor(
+                           server_->identity().member_id, server_->backend().SizeInUseBytes()),
+                       out);
     host_.Report(out);
     run_->Report(out);
     disk_loss_.Report(out);

@@ -54,6 +54,11 @@ const MemberFacts& ClusterFacts::Of(uint64_t id) const {
   return found == members.end() ? *nobody : *found;
 }
 
+uint64_t ClusterFacts::SnapshotBytesFor(uint64_t id, uint64_t own_bytes) const {
+  if (!Of(id).is_behind) return own_bytes;
+  return std::max(own_bytes, std::ranges::max(members, {}, &MemberFacts::size_bytes).size_bytes);
+}
+
 void AddFaults(const base::Conditions& found, v1::Vitals* vitals) {
   const auto has = [&found](base::ConditionKind kind) {
     return std::ranges::count(found, kind, &base::Condition::kind) > 0;

@@ -63,6 +63,8 @@ struct ClusterFacts {
   bool is_known() const { return !members.empty(); }
   // Returns the defaults, with the id 0, if there is no such member.
   const MemberFacts& Of(uint64_t id) const;
+  // The size of a snapshot for this member, whose database is outdated if it is behind.
+  uint64_t SnapshotBytesFor(uint64_t id, uint64_t own_bytes) const;
 
   std::vector<MemberFacts> members;
 };

@@ -14,7 +14,7 @@ etcdd_test(
 etcdd_test(NAME migration_plan_test SOURCES migration_plan_test.cc migration_run_test.cc
   tls_advice_test.cc DEPENDS etcdd_utl)
 etcdd_test(OPTIMISED NAME cluster_plan_test SOURCES cluster_model.cc cluster_plan_test.cc
-  DEPENDS etcdd_base etcdd_utl_cluster_plan)
+  cluster_step_test.cc DEPENDS etcdd_base etcdd_utl_cluster_plan)
 etcdd_test(OPTIMISED NAME restore_plan_test SOURCES restore_model.cc restore_plan_test.cc
   DEPENDS etcdd_base etcdd_utl_cluster_plan)
 etcdd_test(NAME restore_record_test SOURCES restore_record_test.cc DEPENDS etcdd_utl_cluster)

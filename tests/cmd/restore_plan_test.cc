@@ -450,6 +450,20 @@ TEST(RestorePlanTest, TheBumpExceedsWhatTheBuildHasNotSeen) {
   EXPECT_EQ(NextRestoreStep(facts, run).action, kRefuse);
 }
 
+TEST(RestorePlanTest, AnAbortAdvisesNoRestoreWhileTheOldClusterServes) {
+  RestoreRun run;
+  run.aborts = true;
+  RestoreFacts facts;
+  RestoreMachine& m = facts.machines.emplace_back();
+  m.is_in_place = true;
+  m.phase = RestorePhase::kSwitched;
+  m.choice.first_revision = 2000;
+  EXPECT_TRUE(NextRestoreStep(facts, run).text.ends_with("Repeat the restore to finish it"));
+  facts.has_quorum = true;
+  facts.revision = 7;
+  EXPECT_TRUE(NextRestoreStep(facts, run).text.starts_with("the old cluster serves"));
+}
+
 TEST(RestorePlanTest, ARelativeTimeKeepsTheChoiceOfAnEarlierReleaseUntilAMemberRuns) {
   RestoreRun run;
   run.members_flag = kMembersFlag;

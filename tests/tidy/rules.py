@@ -28,6 +28,7 @@ BANNED = [
       "cmd/etcddutl/resize_command.cc",  # they ask a member again
       "cmd/etcddutl/audit_command.cc",  # it waits until a member has rotated its log
       "tests/bench/cleanup_bench.cc",  # it waits until the process stops writing
+      "server/backup/replay/restore_member.cc",  # it reads a share again, before the member runs
       "server/base/disk/write_pacer.cc"],  # it slows down a job that has its own thread
      "post a timer on a Strand, or wait for the event; tests advance FakeClock"),
     (_FREE + r"s?rand\s*\(|\brandom_device\b", [], "base::Random"),

@@ -125,7 +125,8 @@ std::optional<std::string> FindObjection(const Facts& facts);
 bool WouldStopServingMembers(const Machine& m, const Facts& facts);
 inline constexpr char kWouldStopOthers[] =
     "has failed over, so its start would stop the members that still serve. To keep them, replace "
-    "it as docs/membership.md shows";
+    "it as docs/membership.md shows, which gives up its writes since the failover. To keep those, "
+    "stop the others";
 
 // Requires: Machine::missing_files is not empty.
 std::string MissingFilesText(const Machine& m);

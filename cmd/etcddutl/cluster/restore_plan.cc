@@ -375,6 +375,12 @@ class RestorePlanner {
     if (const M* m = Find([](const M& each) {
           return WasRestoredInPlace(each) || (HasMovedData(each) && !each.has_stage);
         })) {
+      if (facts_.has_quorum && facts_.revision < m->choice.first_revision) {
+        return Refuse(absl::StrCat(
+            "the old cluster serves, but the data of ", m->name, " is restored already. To keep ",
+            "the old cluster, delete /etc/etcdd/.restore on all machines, and replace ", m->name,
+            " (docs/membership.md). Another restore would discard that cluster's writes"));
+      }
       return Refuse(absl::StrCat(WasRestoredInPlace(*m) ? "an earlier release has restored "
                                                         : "member.restore is gone on ",
                                  m->name,

@@ -240,7 +240,8 @@ absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
       (plan.record.accepts_later_writes || plan.record.stage == FailoverRecord::Stage::kGivenUp);
   plan.record.written_at_seconds = absl::ToUnixSeconds(host.clock().Wall());
   if (!request.asks_peers || request.gives_up_others) return plan;
-  plan.refusal = CheckNoOtherCluster(plan.record, plan.peers, archive);
+  plan.refusal =
+      CheckNoOtherCluster(plan.record, state.history.first_revision, plan.peers, archive);
   if (state.note == DirectoryState::Note::kRemoved) {
     plan.refusal.Update(
         absl::FailedPreconditionError("an operator or a failover has removed it from its cluster"));

@@ -96,8 +96,8 @@ membership::RevisionReuse ReuseAfter(const FailoverRecord& record) {
                                         .may_miss_a_bump = !has_archive && !record.has_heard_all});
 }
 
-absl::Status CheckNoOtherCluster(const FailoverRecord& record, const Survey& peers,
-                                 const ArchivedHistory& archive) {
+absl::Status CheckNoOtherCluster(const FailoverRecord& record, uint64_t first_revision,
+                                 const Survey& peers, const ArchivedHistory& archive) {
   for (const ArchivedTimeline& other : archive.others) {
     if (other.is_abandoned) continue;
     return absl::FailedPreconditionError(
@@ -109,7 +109,9 @@ absl::Status CheckNoOtherCluster(const FailoverRecord& record, const Survey& pee
                   ". Both have gone on, and nothing orders the two");
   }
   for (const SurveyedPeer& peer : peers) {
-    if (ServesRestoredData(record, peer)) {
+    // A restore does not begin below the cluster that it replaces.
+    if (ServesRestoredData(record, peer) &&
+        peer.identity.bootstrap.first_revision >= first_revision) {
       return absl::FailedPreconditionError(peer.Label() +
                                            " has served in a cluster that a restore has made");
     }

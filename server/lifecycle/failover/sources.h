@@ -44,8 +44,9 @@ membership::RevisionReuse ReuseAfter(const FailoverRecord& record);
 
 // FailedPrecondition if a source knows of another cluster, which may still run where this member
 // does not reach it. The operator may overrule that.
-absl::Status CheckNoOtherCluster(const FailoverRecord& record, const Survey& peers,
-                                 const ArchivedHistory& archive);
+// `first_revision` is that of the member's own history.
+absl::Status CheckNoOtherCluster(const FailoverRecord& record, uint64_t first_revision,
+                                 const Survey& peers, const ArchivedHistory& archive);
 
 // FailedPrecondition if the sources show writes or revisions that `record` has not allowed for.
 absl::Status CheckNothingNew(const FailoverRecord& record, const Survey& peers,

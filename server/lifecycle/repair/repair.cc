@@ -262,7 +262,7 @@ absl::Status Repairer::ReceiveState(const server::LogFacts& log) {
           "the member has been permanently removed from the cluster; data-dir used by this member "
           "must be removed");
     }
-    if (senders.empty() && clock_.Monotonic() >= read_again_at) {
+    if (clock_.Monotonic() >= read_again_at) {
       return server::RestartError("its disk may be readable again");
     }
     if (log_limiter.IsDue()) {

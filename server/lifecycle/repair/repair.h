@@ -17,7 +17,7 @@
 // During a repair the member serves no client and takes no part in raft. A kill at any point is
 // harmless: the next start finds the corruption again, with the help of the damage note
 // (server/datadir/damage_note.h). The repair ends with a RestartError (stop_reason.h) if a missing
-// disk appears, or if no member answers after a read error, which may have ended.
+// disk appears, or if no member sends its state after a read error, which may have ended.
 //
 // Blocks; no member runs on the directory.
 

@@ -133,6 +133,63 @@ TxnRequest ReadsAfter(const std::vector<Keys>& deleted, const TxnRequest& txn) {
   return reads;
 }
 
+// The puts that a Txn has made so far, in the order of its operations.
+class OwnPuts {
+ public:
+  // What its ranges get of them, on the path where that is most.
+  uint64_t Read(const TxnRequest& txn, uint64_t enough) {
+    const uint64_t success = Read(txn.success(), enough);
+    // The other branch does not see these puts, but what follows the Txn may.
+    if (txn.failure().empty()) return success;
+    Note(txn.success(), /*is_made=*/false);
+    const uint64_t failure = Read(txn.failure(), enough);
+    Note(txn.success(), /*is_made=*/true);
+    return std::max(success, failure);
+  }
+
+ private:
+  uint64_t Read(const Operations& ops, uint64_t enough) {
+    uint64_t sum = 0;
+    for (const RequestOp& op : ops) {
+      if (op.has_request_txn()) sum += Read(op.request_txn(), enough - sum);
+      if (op.has_request_range()) sum += Read(op.request_range());
+      if (op.has_request_put())
+        value_bytes_[op.request_put().key()] = op.request_put().value().size();
+      if (sum > enough) break;
+    }
+    return sum;
+  }
+
+  uint64_t Read(const etcdserverpb::RangeRequest& range) const {
+    constexpr uint64_t kOtherFieldsBytes = 12;  // tags, lengths and revisions
+    if (range.count_only() || range.revision() > 0) return 0;
+    const Keys wanted{range.key(), range.range_end()};
+    uint64_t sum = 0;
+    int64_t pairs = 0;
+    for (auto put = value_bytes_.lower_bound(wanted.key);
+         put != value_bytes_.end() && wanted.Contains({put->first, {}}); ++put) {
+      sum += kOtherFieldsBytes + put->first.size() + (range.keys_only() ? 0 : put->second);
+      if (++pairs == range.limit()) break;
+    }
+    return sum;
+  }
+
+  void Note(const Operations& ops, bool is_made) {
+    for (const RequestOp& op : ops) {
+      if (op.has_request_txn()) {
+        Note(op.request_txn().success(), is_made);
+        Note(op.request_txn().failure(), is_made);
+      } else if (op.has_request_put() && is_made) {
+        value_bytes_[op.request_put().key()] = op.request_put().value().size();
+      } else if (op.has_request_put()) {
+        value_bytes_.erase(op.request_put().key());
+      }
+    }
+  }
+
+  std::map<std::string_view, uint64_t> value_bytes_;
+};
+
 }  // namespace
 
 uint64_t Deletion::bytes() const {
@@ -157,23 +214,7 @@ Deletion MeasureDeletion(const TxnRequest& txn, const mvcc::Store& store) {
 TxnRequest ReadsOf(const TxnRequest& txn) { return ReadsAfter({}, txn); }
 
 uint64_t OwnPairBytes(const TxnRequest& txn, uint64_t enough) {
-  constexpr uint64_t kOtherFieldsBytes = 12;  // tags, lengths and revisions
-  std::map<std::string_view, uint64_t> value_bytes;
-  const auto bytes = [&](const RequestOp& op) -> uint64_t {
-    if (op.has_request_put()) value_bytes[op.request_put().key()] = op.request_put().value().size();
-    const auto& range = op.request_range();
-    if (!op.has_request_range() || range.count_only() || range.revision() > 0) return 0;
-    const Keys wanted{range.key(), range.range_end()};
-    uint64_t sum = 0;
-    int64_t pairs = 0;
-    for (auto put = value_bytes.lower_bound(wanted.key);
-         put != value_bytes.end() && wanted.Contains({put->first, {}}); ++put) {
-      sum += kOtherFieldsBytes + put->first.size() + (range.keys_only() ? 0 : put->second);
-      if (++pairs == range.limit()) break;
-    }
-    return sum;
-  };
-  return apply::CostOfWorstPath(txn, bytes, enough);
+  return OwnPuts().Read(txn, enough);
 }
 
 uint64_t KeptValueBytes(const TxnRequest& txn, const mvcc::Store& store, uint64_t enough) {

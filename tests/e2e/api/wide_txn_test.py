@@ -190,6 +190,8 @@ class WideTxnTest(case.ProcessesTest):
         self.assert_code(grpc.StatusCode.RESOURCE_EXHAUSTED, "nothing is changed", client.Txn,
                          request.SerializeToString(), timeout=120)
         self.assertFalse(client.get(b"k").kvs)
+        client.Txn(api.TxnRequest(success=[{"request_put": {"key": b"k", "value": bytes(1 << 20)}}],
+                                  failure=tree([GET] * COUNT)))
 
     def test_as_json(self):
         m = self.member().start()

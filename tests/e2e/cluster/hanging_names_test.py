@@ -90,7 +90,9 @@ class HangingNamesTest(proxies.ProxyTest):
         gone.data_dir += ".new"
         gone.args += ["--name", "new", "--initial-cluster", f"new={own}",
                       "--initial-cluster-state", "auto"]
-        self.client(gone.start()).put(b"k", b"v")
+        self.assertNotIn("no such host", first.log_text())
+        gone.launch()
+        self.until("the end of its dials", lambda: "m2.test: no such host" in first.log_text())
 
     def test_a_member_stops_while_discovery_hangs(self):
         for flags in (

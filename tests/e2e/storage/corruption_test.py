@@ -53,7 +53,7 @@ class CorruptionTest(ProcessesTest):
                          lambda: client.LeaseRevoke(api.LeaseRevokeRequest(ID=1), timeout=20)):
                 self.assert_code(grpc.StatusCode.DATA_LOSS, "etcdserver: corrupt cluster", call)
             self.assertEqual(client.value(b"key1"), b"value1")
-            fetch(m.port, "/readyz")
+            self.assertEqual(fetch(m.port, "/readyz")[0], 503)
             self.assertIn("ALARM CORRUPT", fetch(m.port, "/health")[2])
         # What an operator does: the member goes, and the alarm after it.
         follower.kill()

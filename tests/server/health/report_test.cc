@@ -318,5 +318,15 @@ TEST_F(HealthReportTest, TheStepsForASilentMemberDoNotFollowFromTheOthersSetup) 
   EXPECT_NE(RemedyOf(kMemberUnreachable).find("`systemctl start"), std::string::npos);
 }
 
+TEST(FactsTest, AMemberThatIsBehindNeedsSpaceForTheDatabaseOfTheOthers) {
+  ClusterFacts facts;
+  facts.members.resize(2);
+  facts.members[0].id = 1;
+  facts.members[1].size_bytes = 900;
+  EXPECT_EQ(facts.SnapshotBytesFor(1, 10), 10U);
+  facts.members[0].is_behind = true;
+  EXPECT_EQ(facts.SnapshotBytesFor(1, 10), 900U);
+}
+
 }  // namespace
 }  // namespace etcdd::server

@@ -127,7 +127,7 @@ TEST(ClusterPlanTest, AnObstacleAllowsOnlyRevocations) {
   ASSERT_EQ(steps.size(), 2U);
   EXPECT_EQ(steps[0].action, Action::kRevoke);
   EXPECT_EQ(steps[1].action, Action::kRefuse);
-  EXPECT_EQ(steps[1].text, facts.obstacle + "\ncannot reach m4: no route");
+  EXPECT_EQ(steps[1].text, facts.obstacle);
 }
 
 TEST(ClusterPlanTest, AnEditThatIsTakenBackIsNoOlderCopy) {

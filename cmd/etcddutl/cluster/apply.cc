@@ -114,7 +114,10 @@ class Applier {
     std::vector<std::string> texts;
     for (const Step& step : plan) {
       approved_.insert(KeyOf(step));
-      texts.push_back((step.action == Action::kRefuse ? "Stop there: " : "") + step.text);
+      // A refusal has one line for each cause.
+      for (const absl::string_view line : absl::StrSplit(step.text, '\n')) {
+        texts.push_back(absl::StrCat(step.action == Action::kRefuse ? "Stop there: " : "", line));
+      }
     }
     ETCDD_RETURN_IF_ERROR(ShowAndConfirm(texts, options_));
     progress_at_.reset();

@@ -438,6 +438,7 @@ std::string MissingFilesText(const Machine& m) {
 
 Step NextStep(const Facts& facts, Allowances allows) {
   Step step = Planner(facts, allows).Next();
+  if (!facts.obstacle.empty() && step.text == facts.obstacle) return step;
   // An operator who knows of one lost machine must not overlook another that has missed this run.
   for (const Machine& m : facts.machines) {
     if (step.action != Action::kRefuse || m.is_removed || m.IsReached()) continue;

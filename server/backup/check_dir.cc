@@ -147,12 +147,11 @@ class DirCheck {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<base::File>> LockUnused(base::FileSystem& fs, const DataDir& dir) {
-  absl::StatusOr<std::unique_ptr<base::File>> file =
-      fs.Open(dir.LockFile(), base::OpenMode::kReadWrite);
-  if (absl::IsNotFound(file.status())) return nullptr;  // no member ever ran here
-  ETCDD_RETURN_IF_ERROR(file.status());
-  ETCDD_ASSIGN_OR_RETURN(const bool locked, (*file)->TryLock());
-  if (locked) return file;
+  // No member ever ran here, and the check creates no file.
+  if (absl::IsNotFound(fs.Open(dir.LockFile(), base::OpenMode::kReadWrite).status()))
+    return nullptr;
+  ETCDD_ASSIGN_OR_RETURN(std::unique_ptr<base::File> lock, server::TryLockDataDir(fs, dir));
+  if (lock != nullptr) return lock;
   return absl::FailedPreconditionError(
       absl::StrCat("a member runs on ", dir.root(), ": stop it before"));
 }

@@ -26,6 +26,10 @@ void Contender::Start() {
 
 auth::AuthInfo Contender::Admitted() const { return parts_.member->auth().AsOfNow(options_.who); }
 
+auth::AuthInfo Contender::AsRoot() const {
+  return {std::string(auth::kRootUser), auth::kAnyRevision, 0, options_.who.call};
+}
+
 void Contender::OnLease(absl::StatusOr<int64_t> lease) {
   if (over_) return;
   if (!lease.ok()) return Fail(lease.status());
@@ -146,11 +150,11 @@ void Contender::OnFirst(int64_t version) {
   put->set_key(place_.key);
   put->set_ignore_value(true);
   put->set_ignore_lease(true);
-  RunTxn(parts_, Admitted(), txn,
+  RunTxn(parts_, AsRoot(), txn,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> written) {
            if (self->over_) return;
-           // Nobody would repeat a request that fails so, and its key would keep the first place.
-           if (written.status().message() == base::ApiError(base::ErrorId::kNoSpace).message()) {
+           // If the request failed here, its key would keep the first place.
+           if (!written.ok() && !self->parts_.member->stopped()) {
              self->parts_.member->strand().PostAfter(kRetryInterval, [self] {
                if (!self->over_) self->Verify();
              });
@@ -207,9 +211,8 @@ void Contender::Withdraw(int tries_left) {
   if (!claim_->MayDelete()) return again();
   const etcdserverpb::TxnRequest txn = LeaveQueue(options_.name, place_.key, place_.create_revision,
                                                   claim_->IsUnused(place_.create_revision));
-  // As root: the client that could put the key may have lost that right since.
   RunTxn(
-      parts_, {std::string(auth::kRootUser), auth::kAnyRevision, 0, options_.who.call}, txn,
+      parts_, AsRoot(), txn,
       [server = parts_.member, again](const absl::StatusOr<etcdserverpb::TxnResponse>& withdrawn) {
         if (!withdrawn.ok() && !server->stopped()) again();
       });

@@ -1,11 +1,15 @@
 """`etcddutl quota`, and what clients notice of it (docs/operations.md)."""
 
+import contextlib
 import unittest
 
 import grpc
 
 import api
 import logins
+import member
+import polling
+from doctor_case import utl
 from http_pages import fetch
 from usage_case import UsageCase, call
 
@@ -86,6 +90,22 @@ class QuotaTest(UsageCase):
         self.set_quota(m, "/a/", "--bytes", "100")
         self.assert_code(EXHAUSTED, "quota", self.client(m).put, b"/a/1", b"v" * 100)
         m.wait_for_log("a prefix has reached its quota")
+
+    def test_a_repeated_lock_outlasts_the_limit(self):
+        m = self.enterContext(member.Cluster(2)).start().members[0]
+        client = self.client(m)
+        polling.until("a quota", lambda: utl("quota", "set", "/a/", "--history-bytes", "100",
+                                             "--endpoints", m.endpoint).returncode == 0)
+        client.grant(1000, 2)
+        client.put(b"/a/l/2", b"", lease=2)  # as its first request has, at a member that is gone
+        for _ in range(100):
+            with contextlib.suppress(grpc.RpcError):
+                client.put(b"/a/k", b"")
+        again = client.Lock.future(api.LockRequest(name=b"/a/l", lease=2),
+                                   timeout=member.PATIENCE_SECONDS)
+        self.assertRaises(grpc.FutureTimeoutError, again.result, timeout=0.5)
+        self.ask(m, "quota", "remove", "/a/")
+        self.assertEqual(again.result().key, b"/a/l/2")
 
     def test_an_error_shows_sizes_only_to_who_may_read_the_whole_prefix(self):
         m = self.member("--bcrypt-cost", "4").start()

@@ -63,7 +63,9 @@ class ObjectWriter {
 
 enum class Access {
   kRead,   // list and read
-  kWrite,  // write new objects, too
+  kWrite,  // write new objects, too. It may pass on the trace of an earlier check
+  // The same, for a caller that will not upload next. A narrow policy may refuse only the check.
+  kWriteNow,
 };
 
 class ObjectStore {

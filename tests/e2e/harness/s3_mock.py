@@ -171,6 +171,7 @@ class S3Mock(S3Server):
         self.instance_role = "backup+role@etcd"  # empty: the instance has none
         self.part_bytes_min = 5 << 20
         self.versioned = False  # whether answers name a version, as with Object Lock
+        self.checks_digests = True
         self.healed = threading.Event()
         self._sessions: set[str] = set()  # of the metadata service
         self._metadata: dict[str, dict[str, str]] = {}
@@ -251,7 +252,7 @@ class S3Mock(S3Server):
         if signature.hex() != found[4]:
             return error(403, "SignatureDoesNotMatch", canonical)
         digest = base64.b64encode(hashlib.md5(request.body).digest()).decode()
-        if method == "PUT" and headers.get("content-md5") != digest:
+        if method == "PUT" and self.checks_digests and headers.get("content-md5") != digest:
             return error(400, "BadDigest")
         return None
 

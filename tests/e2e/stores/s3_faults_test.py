@@ -212,7 +212,7 @@ class LockedBucketTest(MockTest):
         requests = []
         self.server.choose = requests.append
         for _ in range(3):
-            self.assert_ok(self.store().call("check", "write"))
+            self.assert_ok(self.store().call("check", "write-now"))
         self.assertEqual(list(self.server.objects), ["etcd/.probe"])
         changes = [one.kind for one in requests if one.key == "etcd/.probe" and one.kind != "get"]
         self.assertEqual(changes, ["put"])
@@ -220,11 +220,11 @@ class LockedBucketTest(MockTest):
     def test_a_probe_that_stays_does_not_prove_the_right_to_write(self):
         self.server.versioned = True
         for _ in range(2):
-            self.assert_ok(self.store().call("check", "write"))
+            self.assert_ok(self.store().call("check", "write-now"))
         self.assertEqual(self.server.uploads, {})
         self.server.choose = lambda request: (
             error(403, "AccessDenied") if request.kind in ("put", "begin") else None)
-        self.assert_error(self.store().call("check", "write"), "PERMISSION_DENIED")
+        self.assert_error(self.store().call("check", "write-now"), "PERMISSION_DENIED")
 
     def test_the_check_needs_no_multipart_upload(self):
         self.server.versioned = True
@@ -233,11 +233,30 @@ class LockedBucketTest(MockTest):
             self.server.choose = lambda request, denied=denied: (
                 error(403, "AccessDenied") if request.kind == denied else None)
             for _ in range(3):
-                self.assert_ok(store.call("check", "write"))
+                self.assert_ok(store.call("check", "write-now"))
         self.assertEqual((list(self.server.objects), self.server.uploads), (["etcd/.probe"], {}))
         self.server.choose = lambda request: (
             error(403, "AccessDenied") if request.kind in ("put", "begin") else None)
-        self.assert_error(store.call("check", "write"), "PERMISSION_DENIED")
+        self.assert_error(store.call("check", "write-now"), "PERMISSION_DENIED")
+
+    def test_a_bucket_that_overwrites_nothing_passes(self):
+        def write_once(request):
+            if request.kind == "delete" or request.key in self.server.objects and (
+                    request.kind == "put"):
+                return error(403, "AccessDenied")
+            return None
+        self.server.choose = write_once
+        self.server.checks_digests = False
+        for access in "write", "write-now", "write-now", "write":
+            self.assert_ok(self.store().call("check", access))
+
+    def test_a_policy_on_names_does_not_stop_the_uploads(self):
+        self.server.versioned = True
+        self.assert_ok(self.store().call("check", "write"))
+        self.server.choose = lambda request: (
+            error(403, "AccessDenied") if request.kind == "put" and ".probe" in request.key
+            else None)
+        self.assert_ok(self.store().call("check", "write"))
 
     def test_the_check_passes_when_another_member_is_quicker(self):
         def other_member(request):

@@ -119,7 +119,7 @@ void RecoveryCheck::BeginIfDue() {
         if (!key.ok()) result.failure = std::string(key.message());
         // New credentials need no restart, and a follower or an idle leader uploads nothing.
         if (tests_write && result.window.has_value()) {
-          const absl::Status written = store->Check(objects::Access::kWrite);
+          const absl::Status written = store->Check(objects::Access::kWriteNow);
           if (absl::IsPermissionDenied(written))
             result.write_refusal = std::string(written.message());
         }

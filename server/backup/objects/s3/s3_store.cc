@@ -34,7 +34,9 @@ class S3Store final : public ObjectStore {
     if (exists) {
       // An old probe may have a retired KMS key, so that refusal says nothing about new objects.
       absl::Status read = ReadAndRemoveProbe(probe);
-      if (read.ok() || LacksKmsKey(read)) return CheckWriteBeside(probe);
+      if (read.ok() || LacksKmsKey(read)) {
+        return access == Access::kWriteNow ? CheckWriteBeside(probe) : absl::OkStatus();
+      }
       // Not every server names the key as the cause. A new probe settles it.
       if (!absl::IsPermissionDenied(read)) return read;
     }
@@ -164,17 +166,19 @@ class S3Store final : public ObjectStore {
 
   // A bucket with versions or locks keeps the probe, which other credentials may have written.
   absl::Status CheckWriteBeside(const std::string& probe) {
+    const std::string beside = KeyOf(".probe-upload");
+    // A server that ignores the digest has stored it, and may refuse to overwrite it.
+    if (HasKey(beside).value_or(true)) return absl::OkStatus();
     const absl::Status tried = client_.Call({.action = "s3:PutObject",
                                              .method = "PUT",
-                                             .key = KeyOf(".probe-upload"),
+                                             .key = beside,
                                              .headers = client_.settings().creation_headers,
                                              .body = "probe",
                                              .has_wrong_digest = true},
                                             [](HttpAnswer&) { return absl::OkStatus(); });
     if (!absl::IsPermissionDenied(tried)) return absl::OkStatus();
     // A policy may allow only the names that the backup has always needed.
-    absl::Status written = WriteProbe(probe);
-    return absl::IsPermissionDenied(written) ? written : absl::OkStatus();
+    return absl::IsPermissionDenied(WriteProbe(probe)) ? tried : absl::OkStatus();
   }
 
   absl::Status ReadAndRemoveProbe(const std::string& key) {

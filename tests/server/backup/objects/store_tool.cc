@@ -35,6 +35,7 @@ class Commands {
     const std::string& command = words.at(0);
     if (command == "commit") return std::exchange(writer_, nullptr)->Commit();
     const std::string& first = words.at(1);
+    if (command == "check" && first == "write-now") return store_->Check(Access::kWriteNow);
     if (command == "check") return store_->Check(first == "read" ? Access::kRead : Access::kWrite);
     if (command == "delete") return store_->Delete(first);
     if (command == "remove-abandoned") {

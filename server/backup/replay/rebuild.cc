@@ -86,6 +86,7 @@ class ChainReplay {
     if (target_.kind == RecoveryTarget::Kind::kTime) {
       ETCDD_RETURN_IF_ERROR(time_.CheckEnd(result_.end));
     }
+    if (target_.kind != RecoveryTarget::Kind::kRevision) ETCDD_RETURN_IF_ERROR(CheckRevision());
     ETCDD_RETURN_IF_ERROR(result_.state->Settle());
     result_.bypassed.insert(result_.bypassed.end(), reader.bypassed().begin(),
                             reader.bypassed().end());
@@ -127,17 +128,21 @@ class ChainReplay {
   }
 
   // With other revisions than the live cluster's, later Txns would take other branches. The name of
-  // a log file may tell a revision that is too low, but none that is too high.
+  // a log file may tell a revision that is too low, but none that is too high. Within a file, each
+  // further entry adds one at most, and only a failover, which begins a term, adds more.
   absl::Status CheckRevision() const {
-    const auto log = logs_.find(result_.end.index);
-    if (log == logs_.end() || log->second->end.digest != result_.end.digest ||
-        log->second->end.revision <= result_.end.revision) {
-      return absl::OkStatus();
-    }
-    return absl::DataLossError(
-        absl::StrCat("the replay of ", chain_.base.Name(), " has revision ", result_.end.revision,
-                     ", but ", log->second->Name(), " says that the live cluster had ",
-                     log->second->end.revision, ". Restore an earlier revision"));
+    const Position& now = result_.end;
+    const auto found = logs_.lower_bound(now.index);
+    if (found == logs_.end()) return absl::OkStatus();
+    const archive::File& log = *found->second;
+    const auto entries_left = static_cast<int64_t>(log.end.index - now.index);
+    const bool can_compare =
+        entries_left == 0 ? log.end.digest == now.digest : term_began_at_ > log.previous_index;
+    if (!can_compare || log.end.revision - now.revision <= entries_left) return absl::OkStatus();
+    return absl::DataLossError(absl::StrCat(
+        "the replay of ", chain_.base.Name(), " has revision ", now.revision, ", but ", log.Name(),
+        " says that the live cluster went on to ", log.end.revision,
+        ", as after a failover. Restore a revision from before that, or a later base backup"));
   }
 
   bool HasArrived() const {
@@ -157,7 +162,9 @@ class ChainReplay {
       }
       ETCDD_RETURN_IF_ERROR(result_.state->Apply(next));
       result_.end = {next.entry.index, next.digest, result_.state->revision(), next.time};
-      ETCDD_RETURN_IF_ERROR(CheckRevision());
+      if (std::exchange(term_, next.entry.term) != next.entry.term)
+        term_began_at_ = next.entry.index;
+      if (logs_.contains(next.entry.index)) ETCDD_RETURN_IF_ERROR(CheckRevision());
       ETCDD_RETURN_IF_ERROR(CompareIfRecorded());
       if (HasArrived()) return false;
     }
@@ -196,6 +203,8 @@ class ChainReplay {
   uint64_t log_bytes_ = 0;
   uint64_t last_index_ = 0;
   std::map<uint64_t, const archive::File*> logs_;  // the same files, by their last index
+  uint64_t term_ = 0;                              // of the last entry that was replayed
+  uint64_t term_began_at_ = 0;                     // its first replayed index
   std::optional<std::pair<archive::File, archive::StateHash>> recorded_;
   Rebuilt result_;
   base::WritePacer pacer_;

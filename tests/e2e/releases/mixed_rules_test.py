@@ -21,6 +21,7 @@ import archived
 import logins
 import member
 import mixed_case
+import released
 from chaos_case import STEADY_TICKS
 from doctor_case import utl
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
@@ -115,17 +116,17 @@ class MixedRulesTest(MixedCase):
         imported = utl("import", "--data-dir", aside, "--to", os.path.join(second.scratch, "new"))
         self.assertEqual(imported.returncode, 0, imported.stderr)
 
-    def test_failovers_leave_a_timeline_that_began_beside_etcd(self):
+    def failed_over_without_its_archive(self, program):
+        """The backup has begun beside etcd. Returns the stopped survivor, another, and the URL."""
         *old, third = self.etcd("3.7.4")
-        archive = pathlib.Path(third.scratch, "archive")
-        url = f"file://{archive}"
+        url = f"file://{third.scratch}/archive"
         for at, m in enumerate(old):
             old[at] = self.stopped_for_etcdd(m)
+            old[at].program = program
             old[at].args += ["--backup-url", url]
             self.serving([old[at].launch()])
         first, second = old
-        listed = archived.listed_by(lambda: utl("backup", "list", url).stdout)
-        archived.await_archived(listed, self.clients[first].put(b"k", b"v").header.revision)
+        self.archived_put(first, url)
         for m in third, first, second:
             m.kill()
         self.assertEqual(utl("failover", "--", *first.command()[1:]).returncode, 0)
@@ -133,11 +134,29 @@ class MixedRulesTest(MixedCase):
         del first.args[-2:]
         first.start().terminate()
         first.args += ["--backup-url", url]
+        return first, second, url
+
+    def archived_put(self, m, url):
+        revision = self.clients[m].put(b"k", b"v").header.revision
+        archived.await_archived(archived.listed_by(lambda: utl("backup", "list", url).stdout),
+                                revision)
+        return revision
+
+    def test_an_upgrade_continues_a_timeline_that_1_4_has_not_left(self):
+        first, _, url = self.failed_over_without_its_archive(released.program("74b16e77"))
+        for first.program in first.program, member.etcdd_binary():
+            self.serving([first.launch()])
+            self.archived_put(first, url)
+            first.terminate()
+        listed = json.loads(utl("backup", "list", url, "-w", "json").stdout)
+        self.assertEqual(len(listed["timelines"]), 1)
+
+    def test_failovers_leave_a_timeline_that_began_beside_etcd(self):
+        first, second, url = self.failed_over_without_its_archive(member.etcdd_binary())
         self.serving([first.launch()])
-        revision = self.clients[first].put(b"k", b"w").header.revision
-        archived.await_archived(listed, revision)
+        revision = self.archived_put(first, url)
         first.kill()
-        restored = utl("backup", "restore", url, "--to-file", archive.with_name("restored.db"),
+        restored = utl("backup", "restore", url, "--to-file", f"{first.scratch}/restored.db",
                        "--keep-revision")
         self.assertIn(f"restored revision {revision}", restored.stdout + restored.stderr)
         self.assertIn("the archive shows a newer cluster",

@@ -140,6 +140,7 @@ void ResumePointFinder::Examine(size_t number) {
       return Compare(number, tail.unique_entry.index, tail.unique_entry.digest_before);
     }
   }
+  evidence_.index = context_.source->index();
   evidence_.revision = context_.source->revision();
   evidence_.now = context_.clock->Wall();
   evidence_.retention = absl::Trunc(context_.options.retention, absl::Microseconds(1));

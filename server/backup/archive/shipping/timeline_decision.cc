@@ -61,12 +61,20 @@ bool HasOwnLineage(const Evidence& evidence, const Candidate& candidate) {
          !IsOfAnotherCluster(evidence, candidate);
 }
 
+// An entry raises the revision by one at most.
+bool WasBumpedSince(const Evidence& evidence, const Position& then) {
+  const uint64_t entries = evidence.index - std::min(then.index, evidence.index);
+  return evidence.revision - then.revision > static_cast<int64_t>(entries);
+}
+
 // Forcing changes the bootstrap id, so this outlasts the flag. The log does not show whether the
-// revision was bumped then. A timeline that began beside etcd has no id, and a forced cluster has
-// one.
+// revision was bumped then. A timeline that began beside etcd has no id, and release 1.4.0 may have
+// continued it after a failover.
 bool WasForcedSince(const Evidence& evidence, const Candidate& candidate) {
   const uint64_t recorded = evidence.catalog.Find(IdOf(candidate))->BootstrapId();
-  if (recorded == 0) return evidence.has_failed_over;
+  if (recorded == 0) {
+    return evidence.has_failed_over && WasBumpedSince(evidence, candidate.tail.position);
+  }
   return HasOwnLineage(evidence, candidate) && recorded != evidence.bootstrap_id;
 }
 

@@ -52,6 +52,7 @@ struct Evidence {
   uint64_t bootstrap_id = 0;                       // 0: the member has none
   bool has_failed_over = false;                    // its history began so, or by forcing
   bool awaits_bootstrap_id = false;
+  uint64_t index = 0;  // applied
   int64_t revision = 0;
   absl::Time now;
   absl::Duration retention;

@@ -68,7 +68,7 @@ class ArchivedMemberTest : public server::AuthServiceTest {
   mvcc::Store& live() const { return member_.server->store(); }
 
   // Returns the file's name; none if there are no new entries.
-  std::string ShipLog(bool is_late = false) {
+  std::string ShipLog(bool is_late = false, int64_t bump = 0) {
     std::vector<archive::ArchivedEntry> entries;
     while (stream_->next_index() <= index()) {
       const std::vector<raft::Entry> next = stream_->Next(1 << 20).value();
@@ -78,7 +78,7 @@ class ArchivedMemberTest : public server::AuthServiceTest {
       member_.Run();
     }
     if (entries.empty()) return "";
-    const auto log = WriteLog(*store_, tail_, absl::MakeSpan(entries), {revision()}).value();
+    const auto log = WriteLog(*store_, tail_, absl::MakeSpan(entries), {revision() + bump}).value();
     tail_ = log.tail;
     return log.file.Name();
   }

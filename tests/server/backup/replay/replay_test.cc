@@ -153,6 +153,19 @@ TEST_F(ReplayTest, AMomentOutsideTheArchiveIsRefusedWithTheNearestOnes) {
   EXPECT_EQ(FindMissingFiles(Timeline()).size(), 1u);
 }
 
+TEST_F(ReplayTest, AMomentWithinAFileWhoseRevisionWasBumpedIsRefused) {
+  ShipBase();
+  Write("k");
+  const uint64_t within = index();
+  const auto by_revision = RecoveryTarget::OfRevision(revision());
+  const std::string then = Contents(live());
+  Write("later");
+  ShipLog(/*is_late=*/false, /*bump=*/1000);
+  EXPECT_THAT(ContentsAt({}), HasSubstr("the live cluster"));
+  EXPECT_THAT(ContentsAt(RecoveryTarget::OfTime(TimeOf(within))), HasSubstr("the live cluster"));
+  EXPECT_EQ(ContentsAt(by_revision), then);
+}
+
 TEST_F(ReplayTest, ATimeBeforeAnEntryWhoseTimeIsNotKnownIsRefused) {
   ShipBase();
   const uint64_t known = index();

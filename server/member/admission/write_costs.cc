@@ -133,6 +133,13 @@ TxnRequest ReadsAfter(const std::vector<Keys>& deleted, const TxnRequest& txn) {
   return reads;
 }
 
+// Whether the range may return other pairs, or none, in place of one that lies within it.
+bool MayLeaveOut(const etcdserverpb::RangeRequest& range) {
+  return (range.limit() > 0 && !range.range_end().empty()) || range.min_mod_revision() != 0 ||
+         range.max_mod_revision() != 0 || range.min_create_revision() != 0 ||
+         range.max_create_revision() != 0;
+}
+
 // The puts that a Txn has made so far, in the order of its operations.
 class OwnPuts {
  public:
@@ -140,7 +147,7 @@ class OwnPuts {
   uint64_t Read(const TxnRequest& txn, uint64_t enough) {
     const uint64_t success = Read(txn.success(), enough);
     // The other branch does not see these puts, but what follows the Txn may.
-    if (txn.failure().empty()) return success;
+    if (txn.failure().empty() || txn.compare().empty()) return success;
     Note(txn.success(), /*is_made=*/false);
     const uint64_t failure = Read(txn.failure(), enough);
     Note(txn.success(), /*is_made=*/true);
@@ -162,14 +169,12 @@ class OwnPuts {
 
   uint64_t Read(const etcdserverpb::RangeRequest& range) const {
     constexpr uint64_t kOtherFieldsBytes = 12;  // tags, lengths and revisions
-    if (range.count_only() || range.revision() > 0) return 0;
+    if (range.count_only() || range.revision() > 0 || MayLeaveOut(range)) return 0;
     const Keys wanted{range.key(), range.range_end()};
     uint64_t sum = 0;
-    int64_t pairs = 0;
     for (auto put = value_bytes_.lower_bound(wanted.key);
          put != value_bytes_.end() && wanted.Contains({put->first, {}}); ++put) {
       sum += kOtherFieldsBytes + put->first.size() + (range.keys_only() ? 0 : put->second);
-      if (++pairs == range.limit()) break;
     }
     return sum;
   }

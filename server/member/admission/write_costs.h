@@ -40,8 +40,8 @@ Deletion MeasureDeletion(const etcdserverpb::TxnRequest& txn, const mvcc::Store&
 // thread.
 etcdserverpb::TxnRequest ReadsOf(const etcdserverpb::TxnRequest& txn);
 
-// The pairs that the ranges of `txn` get from its own earlier puts, which ReadsOf leaves out. It
-// stops once it has counted more than `enough`. On any thread.
+// The pairs that the ranges of `txn` surely get from its own earlier puts, in the larger branch.
+// ReadsOf leaves them out. It stops once it has counted more than `enough`. On any thread.
 uint64_t OwnPairBytes(const etcdserverpb::TxnRequest& txn, uint64_t enough);
 
 // The values that puts keep (ignore_value), on the path where they are most. The index does not

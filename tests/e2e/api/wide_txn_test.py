@@ -193,6 +193,17 @@ class WideTxnTest(case.ProcessesTest):
         client.Txn(api.TxnRequest(success=[{"request_put": {"key": b"k", "value": bytes(1 << 20)}}],
                                   failure=tree([GET] * COUNT)))
 
+    def test_own_puts_that_it_does_not_return_do_not_count(self):
+        client = self.client(self.member(f"--memory-limit-bytes={128 << 20}").start())
+        client.put(b"a", b"")
+
+        def ops(**fields):
+            return [{"request_put": {"key": b"k", "value": bytes(100_000)}},
+                    *tree([{"request_range": {"key": b"k", **fields}}] * 3000)]
+        for request in ({"success": ops(max_mod_revision=1)}, {"failure": ops()},
+                        {"success": ops(key=b"a", range_end=b"z", limit=1)}):
+            self.assertTrue(client.Txn(api.TxnRequest(**request), timeout=120).succeeded)
+
     def test_as_json(self):
         m = self.member().start()
         ops = [{"request_put": {"key": base64.b64encode(key).decode()}} for key in KEYS]

@@ -36,11 +36,13 @@ Deletion WholeTimeline(const Timeline& timeline) {
   return {&timeline, nullptr, archive::NamesOf(timeline), timeline.stored_bytes};
 }
 
-// The newest base from before `limit` that has passed a restore test and is still whole, or null.
+// The newest base of at least `age` that has passed a restore test and is still whole, or null.
 absl::StatusOr<const archive::Chain*> KeptChain(objects::ObjectStore& store,
-                                                const Timeline& timeline, absl::Time limit) {
+                                                const Timeline& timeline, absl::Time now,
+                                                absl::Duration age) {
   for (auto chain = timeline.chains.rbegin(); chain != timeline.chains.rend(); ++chain) {
-    if (!chain->proof.has_value() || chain->base.end.time > limit) continue;
+    const absl::Time written = archive::AgeCountsFrom(timeline, chain->base.end.time, now);
+    if (!chain->proof.has_value() || now - written < age) continue;
     const absl::Status read =
         replay::ReadBase(store, chain->base, [](std::string_view) { return absl::OkStatus(); });
     if (read.ok()) return &*chain;
@@ -56,11 +58,12 @@ absl::StatusOr<std::vector<Deletion>> PlanExpired(const BackupFlags& flags,
   for (const Timeline* timeline : opened.timelines) {
     const bool is_named = !flags.archive.timeline.empty();
     if (!is_named && opened.catalog.IsSuperseded(*timeline)) continue;
-    const absl::Time limit = now - flags.retention.value_or(archive::RecordedRetention(*timeline));
-    ETCDD_ASSIGN_OR_RETURN(const archive::Chain* kept, KeptChain(*opened.store, *timeline, limit));
+    const absl::Duration age = flags.retention.value_or(archive::RecordedRetention(*timeline));
+    ETCDD_ASSIGN_OR_RETURN(const auto* kept, KeptChain(*opened.store, *timeline, now, age));
     if (kept == nullptr) continue;
+    const absl::Time began = archive::AgeCountsFrom(*timeline, timeline->id.began, now);
     for (const Timeline* ancestor :
-         archive::ExpiredAncestors(opened.catalog, *timeline, now - timeline->id.began)) {
+         archive::ExpiredAncestors(opened.catalog, *timeline, now - began)) {
       if (is_named) break;
       if (std::ranges::find(plan, ancestor, &Deletion::timeline) != plan.end()) continue;
       plan.push_back(WholeTimeline(*ancestor));

@@ -62,6 +62,12 @@ std::vector<const Timeline*> SupersededAncestors(const Catalog& catalog, const T
   return {found.rbegin(), found.rend() - 1};
 }
 
+absl::Time AgeCountsFrom(const Timeline& timeline, absl::Time named, absl::Time now) {
+  if (timeline.origins.empty()) return named;
+  const absl::Time parent_end = timeline.origins.front().parent_end_time;
+  return parent_end <= now ? std::max(named, parent_end) : named;
+}
+
 std::vector<const Timeline*> ExpiredAncestors(const Catalog& catalog, const Timeline& timeline,
                                               absl::Duration age) {
   std::vector<const Timeline*> expired;

@@ -27,6 +27,10 @@ std::vector<const Timeline*> SupersededAncestors(const Catalog& catalog, const T
 // The superseded ancestors that may be deleted once `timeline` has this age.
 std::vector<const Timeline*> ExpiredAncestors(const Catalog& catalog, const Timeline& timeline,
                                               absl::Duration age);
+// The time from which the age of a file or of `timeline` counts, if its name says `named`. A clock
+// that was behind names a time before the parent's end. A parent that ends after `now` had the
+// wrong clock itself.
+absl::Time AgeCountsFrom(const Timeline& timeline, absl::Time named, absl::Time now);
 // Returns the origin record of a forced or restored cluster that superseded `parent` without its
 // last entries. Null if there is none, or if an operator has accepted the loss.
 const Origin* LeftBehindBy(const Catalog& catalog, const Timeline& parent);

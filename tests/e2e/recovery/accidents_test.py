@@ -152,6 +152,19 @@ class AccidentsTest(restore_case.RestoreTest):
         self.assertEqual((span["from"], span["to"]["revision"]), (kept["at"], last))
         self.assertIn("such as", self.tool(*prune, "--retention", "7", code=1))
 
+    def test_a_clock_that_was_behind_makes_no_backup_old(self):
+        one = self.archiving()
+        self.put(one, b"early")
+        one.terminate()
+        [parent] = self.timelines()
+        one.environment = {"LD_PRELOAD": os.environ["SLOW_CLOCK_LIBRARY"],
+                           "SLOW_CLOCK_SECONDS": str(30 * 86400)}
+        one.start()
+        self.until("a tested base in a new timeline",
+                   lambda: self.files("proof", parent["name"]) != self.files("proof"))
+        one.terminate()
+        self.assertIn("nothing has expired", self.tool("backup", "prune", self.url))
+
     def test_a_full_volume_is_pruned_and_the_backup_goes_on(self):
         os.mkdir(self.archive)
         if not small_disk.mount(self.archive, 8):

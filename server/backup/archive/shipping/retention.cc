@@ -34,13 +34,15 @@ void Retention::OnTakeover(absl::Time last_entry) {
 
 const Chain* Retention::Kept(const Timeline& timeline, const std::set<std::string>& whole_bases) {
   WatchClock();
-  absl::Time later = clock_.Wall();
+  const absl::Time now = clock_.Wall();
+  absl::Time later = now;
   if (has_jumped_ && later - steady_since_ < retention_) return nullptr;
   absl::Duration age;
   const auto kept =
       std::find_if(timeline.chains.rbegin(), timeline.chains.rend(), [&](const Chain& one) {
-        age += TrustedTime(one.base.end.time, later);
-        later = std::min(later, one.base.end.time);
+        const absl::Time written = AgeCountsFrom(timeline, one.base.end.time, now);
+        age += TrustedTime(written, later);
+        later = std::min(later, written);
         return age >= retention_ && one.proof.has_value() && whole_bases.contains(one.base.Name());
       });
   return kept == timeline.chains.rend() ? nullptr : &*kept;
@@ -52,7 +54,9 @@ std::vector<std::string> Retention::Expired(const Catalog& catalog, const Timeli
   const Chain* kept = Kept(timeline, whole_bases);
   if (kept == nullptr) return names;
   // A test system with a short retention may have been restored from the live cluster's timeline.
-  const absl::Duration age = std::max(retention_, TrustedTime(timeline.id.began, clock_.Wall()));
+  const absl::Time now = clock_.Wall();
+  const absl::Duration age =
+      std::max(retention_, TrustedTime(AgeCountsFrom(timeline, timeline.id.began, now), now));
   for (const Timeline* ancestor : ExpiredAncestors(catalog, timeline, age)) {
     std::ranges::move(NamesOf(*ancestor), std::back_inserter(names));
   }

@@ -87,6 +87,21 @@ TEST_F(Expiry, AParentGoesOnlyIfItHasEndedAndItsOwnRetentionHasPassed) {
   EXPECT_TRUE(stays(Origin::Reason::kCopy, 1000, 10));
 }
 
+TEST_F(Expiry, ATimelineIsNoOlderThanTheEndOfItsParent) {
+  Retention retention = Start();
+  Write();
+  History parent(&bucket_, 1, Cause::kFirst, /*timeline=*/0);
+  parent.Log(1, 1200);
+  parent.Record(Origin::Reason::kFirst, nullptr, absl::Seconds(1000));
+  const Origin origin = history_.Record(Origin::Reason::kClock, &parent);
+  const Catalog catalog = CatalogOf(bucket_);
+  const Timeline& own = *catalog.Find(origin.timeline);
+  const std::set<std::string> whole = {own.chains[1].base.Name()};
+  EXPECT_TRUE(retention.Expired(catalog, own, whole).empty());
+  clock_.AdvanceBy(absl::Seconds(949));
+  EXPECT_TRUE(retention.Expired(catalog, own, whole).at(0).starts_with(origin.parent->Name()));
+}
+
 TEST_F(Expiry, AJumpOfTheClockStopsItForOneRetention) {
   Write();
   Retention retention = Start();

@@ -96,7 +96,8 @@ membership::RevisionReuse ReuseAfterRestore(const RevisionSources& sources, int6
   const int64_t highest =
       std::max({sources.restored, sources.disk.served(), sources.archived, sources.running});
   const bool shows_last_cluster =
-      IsUsed(sources.disk.current) || (IsUsed(sources.archived) && !sources.disk.has_files);
+      IsUsed(sources.disk.current) ||
+      (IsUsed(sources.archived) && !sources.disk.has_files && !sources.archive_refuses_writes);
   return membership::FindRevisionReuse(
       {.headroom = chosen - highest, .may_miss_a_bump = !is_given && !shows_last_cluster});
 }

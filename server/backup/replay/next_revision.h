@@ -36,6 +36,8 @@ struct RevisionSources {
   DiskRevisions disk = {};
   int64_t archived = 0;
   int64_t running = 0;  // the members that still run
+  // The last cluster may have had the same credentials, and so have left nothing there.
+  bool archive_refuses_writes = false;
 };
 
 // `given` is what another member's restore has chosen. It is refused if the disk shows a revision

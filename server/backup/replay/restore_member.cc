@@ -142,14 +142,21 @@ absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& co
   }
   RestorePoint point{plan->timeline, plan->target};
   const server::DataDir dir(config.data_dir, config.wal_dir);
-  const RevisionSources sources{.disk = ReadDiskRevisions(place, dir),
-                                .archived = HighestRevision(catalog)};
+  const RevisionSources sources{
+      .disk = ReadDiskRevisions(place, dir),
+      .archived = HighestRevision(catalog),
+      .archive_refuses_writes =
+          !config.backup.is_read_only && !place.store->Check(objects::Access::kWriteNow).ok()};
   const absl::StatusOr<int64_t> raise_to = ChooseRevision(sources);
   if (!raise_to.ok()) return WithMemberFlags(raise_to.status());
   point.raise_to = *raise_to;
   backup::RestoreOptions options;
   options.reuse = ReuseAfterRestore(sources, point.raise_to, /*is_given=*/false);
-  if (options.reuse != membership::RevisionReuse::kNone) {
+  if (sources.archive_refuses_writes) {
+    ETCDD_LOG(kWarn,
+              "the archive takes no writes, so an earlier restore may have used the same revisions",
+              {{"revision", point.raise_to}, {"remedy", server::kRestartClients}});
+  } else if (options.reuse != membership::RevisionReuse::kNone) {
     ETCDD_LOG(kWarn, "an earlier cluster on this disk may have used the restored revisions",
               {{"revision", point.raise_to}, {"remedy", server::kRestartClients}});
   }

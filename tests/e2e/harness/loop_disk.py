@@ -21,6 +21,7 @@ KINDS = {"ext4": (_EXT4, "noinit_itable"),
          "ext4-writeback": (_EXT4, "noinit_itable,data=writeback"),
          "ext4-reserved": ([*_EXT4, "-m40"], "noinit_itable"),
          "xfs": (["mkfs.xfs", "-q"], "defaults")}
+_WITHOUT_POWER_CUTS = {"btrfs": (["mkfs.btrfs", "-q"], "defaults")}
 # ioctl_xfs_goingdown(2); ext4 has the same numbers.
 _SHUTDOWN = 0x8004587D
 _WITHOUT_LOG_FLUSH = 2
@@ -53,7 +54,7 @@ class LoopDisk:
         self._image = home / "image"
         self._image.touch()
         os.truncate(self._image, size)
-        make, self._options = KINDS[kind]
+        make, self._options = (KINDS | _WITHOUT_POWER_CUTS)[kind]
         subprocess.run([*make, self._image], check=True)
         self._source = ([test.enterContext(slow_device.attached(self._image, speed))] if speed
                         else ["-o", "loop", self._image])

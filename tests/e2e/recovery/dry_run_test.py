@@ -13,6 +13,7 @@ import unittest
 import api
 import backup_case
 import doctor_case
+import loop_disk
 import restore_case
 import s3_mock
 from archive_case import backup_metric
@@ -123,6 +124,13 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
         self.assertIn("inside this member's", self.warns(one, "backup_not_restorable"))
         self.assertEqual(self.doctor(one)["restore"]["answer"], "no")
 
+    def test_another_subvolume_is_the_same_disk(self):
+        disk = loop_disk.LoopDisk(self, 1 << 30, "btrfs")
+        subprocess.run(["btrfs", "-q", "subvolume", "create", disk.path / "backup"], check=True)
+        os.symlink(disk.path / "backup", self.archive)
+        one = self.archiving(data_dir=str(disk.path / "data"))
+        self.report_where(lambda said: "same disk" in str(said["member_notes"]), one)
+
     def test_a_dry_run_downloads_only_headers_and_small_logs(self):
         store, one = self.in_bucket()
         self.is_green(one.start())
@@ -150,6 +158,22 @@ class DryRunTest(restore_case.RestoreTest, doctor_case.DoctorCase):
         self.assertIn(".probe", self.warns(one, "backup_fails"))
         store.choose = lambda request: None
         self.is_green(one)
+
+    def test_an_automatic_restore_that_cannot_be_recorded_warns(self):
+        store, one = self.in_bucket()
+        self.put(one.start(), b"key")
+        self.is_green(one)
+        one.args += RESTORE
+        for kinds in (), ("put", "begin"):
+            one.terminate()
+            shutil.rmtree(one.data_dir)
+            store.choose = lambda request, kinds=kinds: (
+                s3_mock.error(403, "AccessDenied") if request.kind in kinds else None)
+            self.assertEqual("restart all clients" in one.start().log_text(), bool(kinds))
+            if not kinds:
+                self.put(one, b"key")
+                self.is_green(one)
+        self.report_where(lambda said: "restart all clients" in str(said), one)
 
     def test_a_disabled_kms_key_counts_only_if_a_backup_needs_it(self):
         store, one = self.in_bucket()

@@ -43,6 +43,16 @@ bool IsLocal(const std::string& path) {
   return statfs(path.c_str(), &info) == 0 && local.contains(info.f_type);
 }
 
+// Each subvolume has a device number of its own. The kernel mixes the subvolume's id only into the
+// second word of the file system's id.
+bool ShareBtrfs(const std::string& one, const std::string& other) {
+  struct statfs first {};
+  struct statfs second {};
+  return statfs(one.c_str(), &first) == 0 && statfs(other.c_str(), &second) == 0 &&
+         first.f_type == BTRFS_SUPER_MAGIC && second.f_type == BTRFS_SUPER_MAGIC &&
+         first.f_fsid.__val[0] == second.f_fsid.__val[0];
+}
+
 }  // namespace
 
 Placement PlacementOf(const std::string& archive_dir, const std::string& member_dir) {
@@ -50,6 +60,7 @@ Placement PlacementOf(const std::string& archive_dir, const std::string& member_
   std::optional<Inode> folder = InodeOf(archive_dir);
   if (!member.has_value() || !folder.has_value()) return Placement::kApart;
   if (folder->device != member->device) {
+    if (ShareBtrfs(archive_dir, member_dir)) return Placement::kSameDisk;
     const std::optional<Inode> disk = DiskOfPartition(folder->device);
     if (disk.has_value() && disk == DiskOfPartition(member->device)) return Placement::kSameDisk;
     return IsLocal(archive_dir) ? Placement::kSameMachine : Placement::kApart;

@@ -120,14 +120,14 @@ TEST(ClusterPlanTest, AStepThatWouldLoseTheQuorumAbortsTheCommand) {
 
 TEST(ClusterPlanTest, AnObstacleAllowsOnlyRevocations) {
   Facts facts = StoppedMemberAndLostMachine();
-  facts.obstacle = "another run holds m4";
+  facts.obstacle = "m1/etcdd.env has a bad line";
   facts.machines[0].lacks_revocations = true;
   facts.machines[0].stale_files = "server.crt";
   const std::vector<Step> steps = Plan(facts, {.unreachable = true});
   ASSERT_EQ(steps.size(), 2U);
   EXPECT_EQ(steps[0].action, Action::kRevoke);
   EXPECT_EQ(steps[1].action, Action::kRefuse);
-  EXPECT_EQ(steps[1].text, facts.obstacle);
+  EXPECT_EQ(steps[1].text, facts.obstacle + "\ncannot reach m4: no route");
 }
 
 TEST(ClusterPlanTest, AnEditThatIsTakenBackIsNoOlderCopy) {

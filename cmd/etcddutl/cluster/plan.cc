@@ -432,13 +432,12 @@ bool WouldStopServingMembers(const Machine& m, const Facts& facts) {
 }
 
 std::string MissingFilesText(const Machine& m) {
-  return absl::StrCat(m.name, " (", m.address, ") would not start again, because it lacks ",
-                      m.missing_files, ". Put that back");
+  return absl::StrCat(m.name, " (", m.address, ") would not start again, because it cannot read ",
+                      m.missing_files, ". Put that back, and let the user etcdd read it");
 }
 
 Step NextStep(const Facts& facts, Allowances allows) {
   Step step = Planner(facts, allows).Next();
-  if (!facts.obstacle.empty() && step.text == facts.obstacle) return step;
   // An operator who knows of one lost machine must not overlook another that has missed this run.
   for (const Machine& m : facts.machines) {
     if (step.action != Action::kRefuse || m.is_removed || m.IsReached()) continue;

@@ -110,7 +110,10 @@ probe() {
   print_copies "$1"
   print_settings
   shift 5
-  for file; do [ -e "$file" ] || echo "missing:$(printf %s "$file" | base64 -w 0)"; done
+  # Before the package is installed, its user does not exist.
+  reader=as_member
+  as_member true || reader=
+  for file; do $reader test -r "$file" || echo "missing:$(printf %s "$file" | base64 -w 0)"; done
   cd /etc/etcdd || return 0
   for file in .installed.env .started.env .new-secrets .restore .applied.log membership.log \
     clients.crl .issued.pem server.crt; do

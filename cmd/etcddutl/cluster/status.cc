@@ -47,7 +47,9 @@ std::vector<std::string> DifferencesOf(const Machine& m, const Facts& facts, con
   if (!m.newer_files.empty())
     all.push_back("has " + m.newer_files + " from another copy of the directory");
   if (m.is_disabled) all.emplace_back("would not start after a reboot");
-  if (!m.missing_files.empty()) all.push_back("would not start again without " + m.missing_files);
+  if (!m.missing_files.empty()) {
+    all.push_back("would not start again, because it cannot read " + m.missing_files);
+  }
   if (m.has_outdated_list) all.emplace_back("has a folder whose clients.crl lacks revocations");
   if (!backup.fault.empty()) all.push_back(backup.fault);
   if (!m.restart_cause.empty()) all.push_back("must restart for " + m.restart_cause);

@@ -502,7 +502,7 @@ roll_back() {
         "\`journalctl -u etcdd\`, and correct the folder.$quoted"
   fi
   fail "$cause, and it does not serve with its earlier files either. Install no other member" \
-    "until it does. See \`systemctl status etcdd\`."
+    "until it does. See \`systemctl status etcdd\`.$(quote_error)"
 }
 
 [ "$(id -u)" = 0 ] || fail "only root can install a member. Run the script with sudo."

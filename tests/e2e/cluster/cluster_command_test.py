@@ -54,6 +54,9 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         self.assertRegex(output, r"Error: m\d \(10.0.0.\d\): .*last error: .*absent")
         self.assertEqual([m.do(FILES) for m in self.members], files)
         self.assertEqual(sum(old != new for old, new in zip(before, self.processes())), 1)
+        for m in self.members:
+            m.do("chmod 0 /var/lib/etcdd/member/wal")
+        self.fails(APPLY, "does not serve with its earlier files either", "Its last error")
 
     def test_older_copies_and_a_dead_member(self):
         desk, m1, m2, m3 = self.create()
@@ -212,6 +215,8 @@ class ClusterCommandTest(cluster_case.ClusterCase):
                 ">>cluster/m1/etcdd.env && sed -i s,/backups/etcd,/backups/etcd/2027/a, "
                 f"cluster/m1/etcdd.env && {APPLY} --allow-downtime")
         m1.do("mv /etc/password /etc/password.old")
+        self.fails("etcddutl cluster status", "would not start again", "/etc/password")
+        m1.do("install -m 600 /etc/password.old /etc/password")
         self.fails("etcddutl cluster status", "would not start again", "/etc/password")
         m1.do("mv /etc/password.old /etc/password && mv /etc/jwt.key /etc/jwt.old")
         for command in APPLY, "etcddutl cluster status":

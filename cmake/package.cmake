@@ -68,7 +68,8 @@ set(CPACK_DEBIAN_NAMES_PACKAGE_NAME etcd-is-etcdd)
 set(CPACK_DEBIAN_NAMES_PACKAGE_ARCHITECTURE all)
 set(CPACK_DEBIAN_NAMES_DESCRIPTION "etcd and etcdutl as names of etcdd's programs
 Scripts and units that call etcd or etcdutl get etcdd and etcddutl.")
-set(CPACK_DEBIAN_NAMES_PACKAGE_DEPENDS "etcdd (>= ${PROJECT_VERSION})")
+# The oldest version that its scripts fit. A rollback of etcdd alone must not remove this package.
+set(CPACK_DEBIAN_NAMES_PACKAGE_DEPENDS "etcdd (>= 1.4.0)")
 set(CPACK_DEBIAN_NAMES_PACKAGE_CONFLICTS "etcd, etcd-server")
 set(CPACK_DEBIAN_NAMES_PACKAGE_REPLACES "etcd, etcd-server")
 set(CPACK_DEBIAN_NAMES_PACKAGE_CONTROL_EXTRA ${debian}/names/postinst ${debian}/names/postrm)

@@ -132,9 +132,8 @@ class Daemon {
     Serve();
     // The watch may not have seen a loss yet. Close writes, and a failure would lead to a repair.
     StopIfLost(held_->Check(), &stop_signal_);
-    if (stop_signal_ != kDirectoryLost && (failure_.ok() || IsRestart(failure_))) {
-      restarts_.RecordPlannedStop();
-    }
+    const bool is_planned = failure_.ok() || IsRestart(failure_) || IsDiskFull(failure_);
+    if (stop_signal_ != kDirectoryLost && is_planned) restarts_.RecordPlannedStop();
     Close();
     return {failure_, run_->damage()};
   }

@@ -12,13 +12,37 @@ constexpr char kRestartText[] =
     "no memory to load the leader's snapshot beside the present keys; this member closes its "
     "connections and starts again from the snapshot";
 
+class SpaceNotingSink final : public consensus::ImageSink {
+ public:
+  SpaceNotingSink(std::unique_ptr<ImageSink> sink, uint64_t index,
+                  std::shared_ptr<std::atomic<uint64_t>> index_without_space)
+      : sink_(std::move(sink)),
+        index_(index),
+        index_without_space_(std::move(index_without_space)) {}
+
+  absl::Status Append(std::string_view piece) override { return Noted(sink_->Append(piece)); }
+  absl::Status Commit() override { return Noted(sink_->Commit()); }
+
+ private:
+  absl::Status Noted(absl::Status status) {
+    if (IsDiskFull(status)) *index_without_space_ = index_;
+    return status;
+  }
+
+  const std::unique_ptr<ImageSink> sink_;
+  const uint64_t index_;
+  const std::shared_ptr<std::atomic<uint64_t>> index_without_space_;
+};
+
 }  // namespace
 
 SnapshotInstaller::Sink SnapshotInstaller::Receive(const raft::Message& message) const {
   if (!lifetime_.token() || message.snapshot == nullptr || parts_.save == nullptr) {
     return absl::UnavailableError("this member takes no images now");
   }
-  return parts_.save(*message.snapshot);
+  ETCDD_ASSIGN_OR_RETURN(auto sink, parts_.save(*message.snapshot));
+  return std::make_unique<SpaceNotingSink>(std::move(sink), message.snapshot->index,
+                                           index_without_space_);
 }
 
 void SnapshotInstaller::Install(uint64_t index, Done done) {

@@ -7,6 +7,7 @@
 //
 // Confined to the loop.
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -51,6 +52,9 @@ class SnapshotInstaller {
 
   // Returns the sink for the snapshot that `message` announces.
   Sink Receive(const raft::Message& message) const;
+  // Whether the member still needs a snapshot that its disk did not take. Free space does not show
+  // that if a quota or the inodes are the limit.
+  bool LacksSpace(uint64_t applied_index) const { return applied_index < *index_without_space_; }
   // Installs the snapshot at `index`, which raft has accepted. `done` runs on the strand, but not
   // after Stop.
   using Done = absl::AnyInvocable<void(absl::StatusOr<InstalledSnapshot>)>;
@@ -63,6 +67,9 @@ class SnapshotInstaller {
   absl::StatusOr<InstalledSnapshot> Load(uint64_t index, uint64_t room_bytes) const;
 
   const Parts parts_;
+  // Shared with the sinks, which run on other threads.
+  const std::shared_ptr<std::atomic<uint64_t>> index_without_space_ =
+      std::make_shared<std::atomic<uint64_t>>(0);
   bool installing_ = false;
   base::Lifetime lifetime_;
 };

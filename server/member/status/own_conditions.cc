@@ -9,6 +9,7 @@
 #include "server/base/log.h"
 #include "server/base/log/log_queue.h"
 #include "server/config/config.h"
+#include "server/images/snapshot_installer.h"
 #include "server/member/admission/disk_guard.h"
 #include "server/member/local_member.h"
 #include "server/member/memory_accounting.h"
@@ -72,6 +73,10 @@ void OwnConditions::Report(base::Conditions* out) {
   }
   if (member_.backend().AwaitsDiskSpace()) {
     out->push_back({kDiskAlmostFull, "the database waits for free space to remove its garbage"});
+  }
+  if (own_.installer->LacksSpace(member_.applied_index())) {
+    out->push_back({kDiskAlmostFull,
+                    "the leader's snapshot does not fit; check the disk's quota and inodes too"});
   }
   if (serving.Has(Obstacle::kNoLeader)) out->push_back({kNoLeader, ""});
   const uint64_t timeouts = CountTimeouts();

@@ -12,6 +12,8 @@ A first run without a fault lists the sites: each kind of call on each kind of f
 
 import argparse
 import collections
+import contextlib
+import json
 import os
 import random
 import re
@@ -26,6 +28,7 @@ import api
 import case
 import faulty_disk
 import member
+from doctor_case import utl
 from faulty_disk import Fault, FaultyDisk
 
 _FLAGS = ("--snapshot-count", "10", "--snapshot-catchup-entries", "2", "--max-snapshots", "1",
@@ -184,6 +187,19 @@ class DiskFaultsTest(case.ProcessesTest):
         self.until("a flush", lambda: client.put(b"k", b"v") and
                    m.messages().count("saved snapshot") > saved + 1)
         self.assertNotIn("this member restarts", m.messages())
+
+    def test_a_wait_for_space_is_no_crash(self):
+        m = self.member()
+        disk = FaultyDisk(m)
+        disk.launch(Fault(faulty_disk.QUOTA, "sync ./data/member/wal/N-N.wal", 20))
+        m.wait_for_log(m.ready)
+        client = self.client(m)
+        with contextlib.suppress(grpc.RpcError):
+            self.until("the fault", lambda: client.put(b"k", b"v") and disk.struck())
+        self.until("its restart", lambda: m.messages().count(m.ready) == 2)
+        report = json.loads(utl("doctor", "--endpoints", m.endpoint, "-w", "json").stdout)
+        self.assertRegex(str(report), r"'restarts': '?1\b")
+        self.assertNotRegex(str(report), r"'crashes': '?1\b")
 
     def test_a_member_that_starts_after_a_crash(self):
         sample = self.member(*_FLAGS).start()

@@ -63,6 +63,26 @@ TEST_F(SnapshotInstallerTest, PassesOnAnErrorOfTheDisk) {
   EXPECT_EQ(done_->status(), on_disk_.status());
 }
 
+TEST(SnapshotSpaceTest, ASnapshotThatDidNotFitCountsUntilItsIndexIsApplied) {
+  struct Failing final : consensus::ImageSink {
+    absl::Status Append(std::string_view) override { return absl::DataLossError("damaged"); }
+    absl::Status Commit() override { return absl::InternalError("write: Disk quota exceeded"); }
+  };
+  SnapshotInstaller::Parts parts;
+  parts.save = [](const raft::Snapshot&) { return std::make_unique<Failing>(); };
+  const SnapshotInstaller installer(parts);
+  raft::Snapshot snapshot;
+  snapshot.index = 7;
+  raft::Message message;
+  message.snapshot = std::make_shared<raft::Snapshot>(snapshot);
+  const auto sink = installer.Receive(message).value();
+  EXPECT_FALSE(sink->Append("piece").ok());
+  EXPECT_FALSE(installer.LacksSpace(/*applied_index=*/6));
+  EXPECT_FALSE(sink->Commit().ok());
+  EXPECT_TRUE(installer.LacksSpace(/*applied_index=*/6));
+  EXPECT_FALSE(installer.LacksSpace(/*applied_index=*/7));
+}
+
 TEST_F(SnapshotInstallerTest, TakesNoImageAndGivesNoAnswerAfterStop) {
   raft::Message message;
   message.snapshot = std::make_shared<raft::Snapshot>();

@@ -90,6 +90,22 @@ class NoMajorityTest(ProcessesTest):
             self.assertEqual(page(alone, "/livez")[0], 200)
         self.assertEqual(self.client(other).get(b"k").kvs[0].version, 20)
 
+    def test_the_login_for_a_keepalive_moves_from_a_cut_off_member(self):
+        alone, *others = self.started(3).members
+        client = self.client(alone)
+        for m in others:
+            m.kill()
+        strict = [("hasleader", "true")]
+
+        def refusal(metadata):
+            with self.assertRaises(grpc.RpcError) as raised:
+                client.Authenticate(api.message("AuthenticateRequest")(name="u"), timeout=2,
+                                    metadata=metadata)
+            return raised.exception.details()
+        self.until("no leader", lambda: "no leader" in refusal(strict))
+        self.assertEqual(refusal([*strict, ("client-api-version", "3.7")]),
+                         "there is no connection available")
+
     def test_it_tells_only_those_who_may_know(self):
         cluster = self.started(3)
         logins.turn_on(self.clients[cluster.members[0]])

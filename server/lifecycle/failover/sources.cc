@@ -109,9 +109,9 @@ absl::Status CheckNoOtherCluster(const FailoverRecord& record, uint64_t first_re
                   ". Both have gone on, and nothing orders the two");
   }
   for (const SurveyedPeer& peer : peers) {
-    // A restore does not begin below the cluster that it replaces.
+    // A lone member that began lower is left from an earlier restore.
     if (ServesRestoredData(record, peer) &&
-        peer.identity.bootstrap.first_revision >= first_revision) {
+        (peer.has_quorum || peer.identity.bootstrap.first_revision >= first_revision)) {
       return absl::FailedPreconditionError(peer.Label() +
                                            " has served in a cluster that a restore has made");
     }

@@ -232,6 +232,21 @@ class RestoredAloneTest(AutoCase):
         self.assertIn("that a restore has made", utl("failover", *flags).stderr)
         self.assertEqual(utl("failover", "--ignore-archive", *flags).returncode, 0)
 
+    def test_nor_does_one_that_an_earlier_restore_has_bumped_higher(self):
+        first, missed, third = members = self.restored()
+        wipe(missed, third)
+        for m in missed, third:
+            done = utl("snapshot", "restore", first.scratch + "/snapshot.db", "--data-dir",
+                       m.data_dir, "--name", m.name, "--initial-advertise-peer-urls", m.peer_url,
+                       "--initial-cluster", ",".join(f"{n.name}={n.peer_url}" for n in members),
+                       "--bump-revision", "1000", "--mark-compacted")
+            self.assertEqual(done.returncode, 0, done.stderr)
+        launch(missed, third)
+        self.ask(missed, lambda client: client.put(b"earlier", b"v"))
+        kill(missed, third)
+        self.ask(first.launch(), lambda client: client.put(b"new", b"v"))
+        self.assertIn("that a restore has made", utl("failover", "--", *missed.command()[1:]).stderr)
+
     def test_its_first_start_waits_while_the_former_cluster_runs(self):
         first, *former = self.restored()
         launch(*former)

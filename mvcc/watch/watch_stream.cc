@@ -143,7 +143,7 @@ void WatchStream::RejectCreate(std::string_view reason) {
   Answer({.watch_id = kNoWatchId, .created = true, .canceled = true, .cancel_reason = reason});
 }
 
-void WatchStream::Cancel(int64_t watch_id, std::string_view reason) {
+void WatchStream::Cancel(int64_t watch_id, std::string_view reason, int64_t compact_revision) {
   const auto it = watchers_.find(watch_id);
   if (it == watchers_.end()) return;
   const bool was_in_parts = IsInParts(*it->second);
@@ -151,7 +151,7 @@ void WatchStream::Cancel(int64_t watch_id, std::string_view reason) {
   Stop(it->second.get());
   Count(*it->second, -1);
   watchers_.erase(it);
-  Answer({.watch_id = watch_id, .canceled = true, .cancel_reason = reason});
+  Answer({.watch_id = watch_id, .canceled = true, .compact_revision = compact_revision, .cancel_reason = reason});
   if (was_in_parts) EndParts();
 }
 
@@ -168,11 +168,12 @@ void WatchStream::EndTooLong(Watcher* watcher, int64_t revision, size_t bytes) {
   watcher->place = Watcher::Place::kDead;
   watcher->pinned = nullptr;
   --state_->watchers;
+  // The Go client drops a reason alone, and Kubernetes would repeat the watch instead of listing.
   Cancel(watcher->id,
          absl::StrCat(kExhausted, "the events of revision ", revision, " take at least ", bytes,
                       " bytes, and this member has memory for ",
                       state_->RevisionBytesMax(sink_->copies()),
-                      " in one response; watch with fragment, or from a later revision"));
+                      " in one response; watch with fragment, or from a later revision"), revision + 1);
 }
 
 void WatchStream::EndCompacted(Watcher* watcher) {

@@ -76,8 +76,9 @@ class WatchStream {
   std::optional<int64_t> Create(const WatchCreate& create);
   // Answers a create request which the caller refuses (WATCH-006).
   void RejectCreate(std::string_view reason);
-  // WATCH-009. A reason is given when it is not the client's own wish.
-  void Cancel(int64_t watch_id, std::string_view reason = {});
+  // WATCH-009. A reason is given when it is not the client's own wish. `compact_revision` tells the
+  // client that it cannot watch earlier revisions.
+  void Cancel(int64_t watch_id, std::string_view reason = {}, int64_t compact_revision = 0);
   // WATCH-036.
   void RequestProgress();
   // The sink takes messages again after it had said false.

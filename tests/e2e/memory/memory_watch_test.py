@@ -69,7 +69,9 @@ class MemoryWatchTest(MemoryCase):
         self.assertEqual(len(next(plain).events), keys)
         flags = self.assert_deletions(fragments, keys, size)
         self.assertEqual(flags, [True] * (len(flags) - 1) + [False])
-        self.assertRegex(next(whole).cancel_reason, TOO_LONG % revision)
+        end = next(whole)
+        self.assertRegex(end.cancel_reason, TOO_LONG % revision)
+        self.assertEqual(end.compact_revision, revision + 1)
         self.assert_never_over_the_limit()
 
     def test_history_of_many_deletions(self):

@@ -1,5 +1,9 @@
 #include "server/net/front_door.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -14,6 +18,14 @@ namespace {
 // A handshake has so long before it must make way: clients that start together share processors.
 constexpr absl::Duration kHandshakeTimeMin = absl::Seconds(3);
 constexpr absl::Duration kSilentHandshakeTimeMin = absl::Seconds(1);
+
+// Under cgroup v2 a socket's buffer counts against the memory limit, and Linux lets it grow to
+// megabytes for a client that is gone. What waits in the process instead is shared and limited.
+void LimitUnsentBytes(int fd) {
+  constexpr int kUnsentBytesMax = 64 << 10;
+  // It fails for a Unix socket, whose buffer does not grow.
+  ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kUnsentBytesMax, sizeof kUnsentBytesMax);
+}
 
 }  // namespace
 
@@ -149,6 +161,7 @@ void FrontDoor::OnAccepted(Listener* listener, int fd, std::string peer) {
   }
   for (const auto& port : ports_) {
     if (port->listener.get() != listener) continue;
+    if (!options_.for_peers) LimitUnsentBytes(fd);
     Connection::Owner* const owner = this;
     HandshakeThreads* const threads = handshake_threads_.get();
     std::unique_ptr<ByteStream> stream =

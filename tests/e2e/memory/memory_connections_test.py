@@ -3,6 +3,7 @@
 import os
 import socket
 import ssl
+import subprocess
 import tempfile
 import unittest
 import urllib.request
@@ -144,6 +145,21 @@ class OtherPortsTest(CrowdTest):
                 client.sendall(GET + b"\r\n")
                 self.assertIn(b"200 OK", read_until(client, b"}"))
         self.assertNotIn("no memory", self.running.log_text())
+
+    def test_little_of_a_reply_waits_in_the_kernel(self):
+        m = self.member().start()
+        for number in range(8):
+            self.client(m).put(b"k%d" % number, bytes(1 << 20))
+        client = self.enterContext(socket.create_connection((m.host, m.port)))
+        body = b'{"key": "aw==", "range_end": "bA=="}'
+        client.sendall(b"POST /v3/kv/range HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n%s"
+                       % (len(body), body))
+        ports = f"sport = :{m.port} and dport = :{client.getsockname()[1]}"
+
+        def queued_once_it_waits():
+            listed = subprocess.check_output(["ss", "-Htno", ports], text=True)
+            return "timer:(persist" in listed and int(listed.split()[2])
+        self.assertLess(self.until("a closed window", queued_once_it_waits), 256 << 10)
 
     def test_replies_that_wait_on_other_threads(self):
         port, context = self.start_with_tls("--io-threads", "1")

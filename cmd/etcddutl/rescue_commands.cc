@@ -219,7 +219,8 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   if (report.had_others) {
     std::printf(
         "if the other members have a majority, do not use this directory: start the damaged "
-        "member, and it repairs itself. Otherwise stop all members first\n");
+        "member, and it repairs itself. If it does not, replace it. Without that majority, stop "
+        "all members first\n");
   }
   // Its revision may be lower than clients have seen, and the restore bumps that.
   const std::string advice = Advice(server::Remedy::kExportSnapshot, {.data_dir = flags.to});

@@ -20,7 +20,7 @@ absl::Status DamageOf(DamagedPart part, absl::Status status) {
   if (part == DamagedPart::kLog && base::HasErrno(status, EIO)) {
     return absl::InternalError(absl::StrCat(
         status.message(), ". The disk may be away for a while: see `dmesg`, and start the member ",
-        "again. If the error stays, run `etcddutl check`, and see docs/damage.md"));
+        "again. If the error stays, replace the member: see docs/damage.md"));
   }
   status.SetPayload(kPayload, absl::Cord(part == DamagedPart::kStorage ? kStorage : kLog));
   return status;

@@ -327,9 +327,13 @@ void TlsContext::Files::EndRevokedConnections() {
 
 absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
   const bool server = role_ == Role::kServer;
-  if (!crypto::LoadHostConfiguration()) return OpensslFailure("cannot make a context");
-  SslContextPtr context(SSL_CTX_new(server ? TLS_server_method() : TLS_client_method()));
-  if (context == nullptr) return OpensslFailure("cannot make a context");
+  const SSL_METHOD* const method = server ? TLS_server_method() : TLS_client_method();
+  SslContextPtr context(crypto::LoadHostConfiguration() ? SSL_CTX_new(method) : nullptr);
+  if (context == nullptr) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        OpensslFailure("cannot make a context").message(),
+        ". Correct the host's openssl.cnf, or set OPENSSL_CONF=/dev/null to ignore it"));
+  }
   SSL_CTX* const raw = context.get();
   // The host may choose other groups. The settings further down override the host's.
   if (SSL_CTX_set1_groups_list(raw, kGroups) != 1 || !crypto::ApplyHostConfiguration(raw, server)) {

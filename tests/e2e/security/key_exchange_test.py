@@ -86,7 +86,7 @@ class KeyExchangeTest(ProxyTest):
         m.client_scheme = "https"
         self.configure(m, "Groups = P-384", "unknown_module = ssl\nssl_conf = ssl")
         self.assertNotEqual(m.launch().wait(), 0)
-        self.assertIn("tls: cannot make a context", m.log_text())
+        self.assertRegex(m.log_text(), "tls: cannot make a context.*openssl.cnf")
 
     def test_settings_that_openssl_does_not_understand_are_skipped(self):
         self.assertEqual(self.groups_between_members("Unknown = 1\nGroups = P-384"), {P384})

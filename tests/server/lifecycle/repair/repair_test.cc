@@ -43,6 +43,7 @@ TEST(DamageTest, AnErrorSaysWhatIsDamaged) {
 TEST(DamageTest, AnIoErrorIsNoDamageOfTheLog) {
   const absl::Status failed = base::WithErrno(EIO, absl::DataLossError("read 0-0.wal"));
   EXPECT_EQ(PartDamagedBy(server::LogDamage(failed)), std::nullopt);
+  EXPECT_NE(server::LogDamage(failed).message().find("replace the member"), std::string::npos);
 }
 
 class RepairTest : public ::testing::Test {

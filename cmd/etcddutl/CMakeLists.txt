@@ -94,7 +94,7 @@ etcdd_binary(NAME etcddutl
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
     etcdd_member etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport
     etcdd_utl etcdd_flags etcdd_utl_archive etcdd_host etcdd_rocks_backend etcdd_utl_init
-    etcdd_utl_cluster etcdd_utl_checked_overview
+    etcdd_utl_cluster etcdd_utl_checked_overview etcdd_process
     etcdd_cli11 OpenSSL::Crypto)
 etcdd_define_version(etcddutl ${ETCDD_BUILD_VERSION})
 target_link_libraries(etcddutl PRIVATE etcdd_cpu_check)

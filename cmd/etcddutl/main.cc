@@ -30,6 +30,7 @@
 #include "server/config/version.h"
 #include "server/os/stacks.h"
 #include "server/os/uncaught.h"
+#include "server/process/system.h"
 
 namespace etcdd::utl {
 namespace {
@@ -214,6 +215,7 @@ int Exit(const absl::Status& status) {
 
 int Main(int argc, char** argv) {
   base::SetLogFormat(base::LogFormat::kConsole);
+  server::RaiseDescriptorLimit();  // a database has hundreds of files
   Flags flags;
   Command run;
   int verdict = 0;  // the exit code of a command that has done its work

@@ -44,9 +44,10 @@ bool MayLockAnything() {
 
 }  // namespace
 
+uint64_t RaiseDescriptorLimit() { return RaiseLimit(RLIMIT_NOFILE).rlim_cur; }
+
 absl::StatusOr<size_t> MakeRoomForConnections() {
-  const rlimit limit = RaiseLimit(RLIMIT_NOFILE);
-  const uint64_t descriptors = limit.rlim_cur;
+  const uint64_t descriptors = RaiseDescriptorLimit();
   if (descriptors <= kReservedDescriptorsMin) {
     return absl::FailedPreconditionError(absl::StrCat(
         "file descriptor limit of etcd process is too low; please set higher: it is ", descriptors,

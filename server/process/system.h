@@ -5,14 +5,18 @@
 // Thread-safe.
 
 #include <cstddef>
+#include <cstdint>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 
 namespace etcdd::server {
 
-// Raises the process's soft limit of descriptors to the hard one (as every program in Go does), and
-// returns how many connections of clients fit. An error when none do.
+// Raises the process's soft limit of descriptors to the hard one, as every program in Go does.
+// Returns the limit.
+uint64_t RaiseDescriptorLimit();
+
+// Does that, and returns how many connections of clients fit. An error when none do.
 absl::StatusOr<size_t> MakeRoomForConnections();
 
 // Keeps all pages of the process in memory from their first use until the allocator gives them back

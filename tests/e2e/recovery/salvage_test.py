@@ -70,6 +70,16 @@ class SalvageTest(ProcessesTest):
         m.terminate()
         self.assertRegex(checked(), r"^whole: revision 192, .*\n\Z")
 
+    def test_check_raises_its_limit_of_open_files(self):
+        m = self.member()
+        for number in range(12):
+            with api.Client(m.start().endpoint) as client:
+                self.fill(client, number * 10, 10)
+            m.terminate()
+        checked = subprocess.run(["prlimit", "--nofile=8:", utl_binary(), "check", m.data_dir],
+                                 capture_output=True, text=True, check=False)
+        self.assertEqual(checked.returncode, 0, checked)
+
     def test_an_unfinished_repair_is_not_whole(self):
         m = self.killed()
         with open(os.path.join(m.data_dir, "member", "etcdd.damaged"), "w") as note:

@@ -234,11 +234,7 @@ absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) 
   if (!base::IsUtf8(version)) return base::ApiError(base::ErrorId::kInvalidClientAPIVersion);
   client_versions_.Count(version, entry.route.is_stream);
   if (RequiresLeader(context) && !server_->expects_leader()) {
-    // The Go client logs in anew for each try of a keepalive stream, and pauses after each error.
-    // If both steps could fail here, its turns among the endpoints could miss the others for long.
-    if (IsGoClient(context) && context.method().ends_with(".Auth/Authenticate")) {
-      return base::RetryElsewhere();
-    }
+    if (quorum_wait().MovesLogin(context)) return base::RetryElsewhere();
     // Clients take this error as final, and etcd does not give it before it is ready.
     const bool is_sent_away = context.is_grpc() && !quorum_wait().Has(QuorumWait::Need::kReady);
     return is_sent_away ? quorum_wait().SendAway() : base::ApiError(base::ErrorId::kNoLeader);

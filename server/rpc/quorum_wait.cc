@@ -102,6 +102,22 @@ bool QuorumWait::MustMove(const CallContext& call, const Method& method) const {
          !RequiresLeader(call);
 }
 
+// The Go client logs in anew for each try of a keepalive stream, and pauses for 500 ms after an
+// error. If both steps could fail here, its turns among the endpoints could miss the others for
+// long. A login that returns before that pause has ended has found no better member.
+bool QuorumWait::MovesLogin(const CallContext& call) {
+  constexpr absl::Duration kReturnsWithin = absl::Milliseconds(400);
+  if (!IsGoClient(call) || !call.method().ends_with(".Auth/Authenticate")) return false;
+  const absl::Duration now = server_->clock().Monotonic();
+  while (!moves_.empty() && now - moves_.front().first > kReturnsWithin) {
+    moved_clients_.erase(moves_.front().second);
+    moves_.pop_front();
+  }
+  if (!moved_clients_.insert(call.memory_owner()).second) return false;
+  moves_.emplace_back(now, call.memory_owner());
+  return true;
+}
+
 absl::Status QuorumWait::SendAway() {
   sent_away_at_ = server_->clock().Monotonic();
   return base::RetryElsewhere();

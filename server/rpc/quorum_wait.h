@@ -11,7 +11,10 @@
 //
 // Confined to the loop.
 
+#include <deque>
 #include <optional>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -65,6 +68,8 @@ class QuorumWait {
 
   // Whether this open request should end, because only another member can go on with it.
   bool MustMove(const CallContext& call, const Method& method) const;
+  // Whether a call that requires a leader should try another member before it gets `no leader`.
+  bool MovesLogin(const CallContext& call);
   // Returns the answer for a client that is sent to another member.
   absl::Status SendAway();
   Dispatcher::Connections connections() const;
@@ -90,6 +95,9 @@ class QuorumWait {
   bool review_due_ = false;
   std::vector<Waiter> waiters_;
   absl::Duration sent_away_at_ = -absl::InfiniteDuration();
+  // The clients whose login has just moved, and since when.
+  std::set<const base::MemoryOwner*> moved_clients_;
+  std::deque<std::pair<absl::Duration, const base::MemoryOwner*>> moves_;
   base::Lifetime lifetime_;
 };
 

@@ -103,8 +103,10 @@ class NoMajorityTest(ProcessesTest):
                                     metadata=metadata)
             return raised.exception.details()
         self.until("no leader", lambda: "no leader" in refusal(strict))
-        self.assertEqual(refusal([*strict, ("client-api-version", "3.7")]),
-                         "there is no connection available")
+        go_client = [*strict, ("client-api-version", "3.7")]
+        self.assertEqual(refusal(go_client), "there is no connection available")
+        # One that comes back at once has no better endpoint.
+        self.until("its answer", lambda: "no leader" in refusal(go_client))
 
     def test_it_tells_only_those_who_may_know(self):
         cluster = self.started(3)

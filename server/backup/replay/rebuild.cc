@@ -162,8 +162,7 @@ class ChainReplay {
       }
       ETCDD_RETURN_IF_ERROR(result_.state->Apply(next));
       result_.end = {next.entry.index, next.digest, result_.state->revision(), next.time};
-      if (std::exchange(term_, next.entry.term) != next.entry.term)
-        term_began_at_ = next.entry.index;
+      if (next.entry.data.empty()) term_began_at_ = next.entry.index;
       if (logs_.contains(next.entry.index)) ETCDD_RETURN_IF_ERROR(CheckRevision());
       ETCDD_RETURN_IF_ERROR(CompareIfRecorded());
       if (HasArrived()) return false;
@@ -203,8 +202,7 @@ class ChainReplay {
   uint64_t log_bytes_ = 0;
   uint64_t last_index_ = 0;
   std::map<uint64_t, const archive::File*> logs_;  // the same files, by their last index
-  uint64_t term_ = 0;                              // of the last entry that was replayed
-  uint64_t term_began_at_ = 0;                     // its first replayed index
+  uint64_t term_began_at_ = 0;                     // the last replayed empty entry of a new leader
   std::optional<std::pair<archive::File, archive::StateHash>> recorded_;
   Rebuilt result_;
   base::WritePacer pacer_;

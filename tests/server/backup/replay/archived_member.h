@@ -60,6 +60,13 @@ class ArchivedMemberTest : public server::AuthServiceTest {
     Stop();
   }
 
+  void BeginTerm() {
+    const uint64_t next = std::exchange(stream_, nullptr)->next_index();
+    Restart();
+    stream_ =
+        std::make_unique<server::AppliedStream>(&member_.server->apply_loop(), "test", next, [] {});
+  }
+
   // An entry's time is given by its index.
   static absl::Time TimeOf(uint64_t index) {
     return absl::FromUnixSeconds(1000 + static_cast<int64_t>(index));

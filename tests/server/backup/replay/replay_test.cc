@@ -153,16 +153,20 @@ TEST_F(ReplayTest, AMomentOutsideTheArchiveIsRefusedWithTheNearestOnes) {
   EXPECT_EQ(FindMissingFiles(Timeline()).size(), 1u);
 }
 
-TEST_F(ReplayTest, AMomentWithinAFileWhoseRevisionWasBumpedIsRefused) {
+TEST_F(ReplayTest, AMomentAfterAnUnrecordedBumpIsRefused) {
   ShipBase();
   Write("k");
-  const uint64_t within = index();
+  const auto before = RecoveryTarget::OfTime(TimeOf(index()));
   const auto by_revision = RecoveryTarget::OfRevision(revision());
   const std::string then = Contents(live());
+  BeginTerm();
+  Write("after");
+  const uint64_t within = index();
   Write("later");
   ShipLog(/*is_late=*/false, /*bump=*/1000);
   EXPECT_THAT(ContentsAt({}), HasSubstr("the live cluster"));
   EXPECT_THAT(ContentsAt(RecoveryTarget::OfTime(TimeOf(within))), HasSubstr("the live cluster"));
+  EXPECT_EQ(ContentsAt(before), then);
   EXPECT_EQ(ContentsAt(by_revision), then);
 }
 

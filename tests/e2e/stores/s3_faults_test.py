@@ -250,6 +250,10 @@ class LockedBucketTest(MockTest):
         for access in "write", "write-now", "write-now", "write":
             self.assert_ok(self.store().call("check", access))
 
+    def test_a_stored_test_upload_does_not_prove_the_right_to_write(self):
+        self.server.checks_digests = False
+        self.test_a_probe_that_stays_does_not_prove_the_right_to_write()
+
     def test_a_policy_on_names_does_not_stop_the_uploads(self):
         self.server.versioned = True
         self.assert_ok(self.store().call("check", "write"))

@@ -31,11 +31,13 @@ class S3Store final : public ObjectStore {
     const std::string probe = KeyOf(".probe");
     ETCDD_ASSIGN_OR_RETURN(const bool exists, HasKey(probe));
     if (access == Access::kRead) return absl::OkStatus();
+    bool has_versions = false;
     if (exists) {
       // An old probe may have a retired KMS key, so that refusal says nothing about new objects.
-      absl::Status read = ReadAndRemoveProbe(probe);
+      absl::Status read = ReadAndRemoveProbe(probe, &has_versions);
       if (read.ok() || LacksKmsKey(read)) {
-        return access == Access::kWriteNow ? CheckWriteBeside(probe) : absl::OkStatus();
+        return access == Access::kWriteNow ? CheckWriteBeside(probe, has_versions)
+                                           : absl::OkStatus();
       }
       // Not every server names the key as the cause. A new probe settles it.
       if (!absl::IsPermissionDenied(read)) return read;
@@ -44,7 +46,7 @@ class S3Store final : public ObjectStore {
     if (absl::IsUnavailable(written)) return written;
     // A locked bucket refuses to overwrite it, if another member was a moment quicker.
     if (!written.ok() && !HasKey(probe).value_or(false)) return written;
-    return ReadAndRemoveProbe(probe);
+    return ReadAndRemoveProbe(probe, &has_versions);
   }
 
   absl::StatusOr<std::vector<ObjectInfo>> ListFirst(std::string_view prefix, std::string_view after,
@@ -165,10 +167,11 @@ class S3Store final : public ObjectStore {
   }
 
   // A bucket with versions or locks keeps the probe, which other credentials may have written.
-  absl::Status CheckWriteBeside(const std::string& probe) {
+  absl::Status CheckWriteBeside(const std::string& probe, bool has_versions) {
     const std::string beside = KeyOf(".probe-upload");
-    // A server that ignores the digest has stored it, and may refuse to overwrite it.
-    if (HasKey(beside).value_or(true)) return absl::OkStatus();
+    // A server that ignores the digest has stored it. One without versions may refuse to overwrite
+    // it.
+    if (!has_versions && HasKey(beside).value_or(true)) return absl::OkStatus();
     const absl::Status tried = client_.Call({.action = "s3:PutObject",
                                              .method = "PUT",
                                              .key = beside,
@@ -181,21 +184,20 @@ class S3Store final : public ObjectStore {
     return absl::IsPermissionDenied(WriteProbe(probe)) ? tried : absl::OkStatus();
   }
 
-  absl::Status ReadAndRemoveProbe(const std::string& key) {
-    bool has_versions = false;
+  absl::Status ReadAndRemoveProbe(const std::string& key, bool* has_versions) {
     const absl::Status read = client_.Call({.action = "s3:GetObject",
                                             .method = "GET",
                                             .key = key,
                                             .headers = {{"range", "bytes=0-0"}}},
-                                           [&has_versions](HttpAnswer& answer) {
-                                             has_versions =
+                                           [has_versions](HttpAnswer& answer) {
+                                             *has_versions =
                                                  answer.headers.contains("x-amz-version-id");
                                              return absl::OkStatus();
                                            });
     if (!read.ok())
       return absl::IsNotFound(read) || IsInColdStorage(read) ? absl::OkStatus() : read;
     // Each check would leave a version and a delete marker, which Object Lock keeps.
-    if (has_versions) return absl::OkStatus();
+    if (*has_versions) return absl::OkStatus();
     absl::Status deleted = DeleteKey(key);
     if (deleted.ok() || absl::IsCancelled(deleted)) return deleted;
     ETCDD_LOG(kWarn, "the store did not delete a test object; old backups may not be removed",

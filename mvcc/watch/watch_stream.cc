@@ -12,6 +12,7 @@
 #include "mvcc/watch/watch_codec.h"
 #include "mvcc/watch/watch_state.h"
 #include "server/base/api_error.h"
+#include "server/base/log.h"
 #include "server/base/check.h"
 
 namespace etcdd::mvcc {
@@ -168,6 +169,8 @@ void WatchStream::EndTooLong(Watcher* watcher, int64_t revision, size_t bytes) {
   watcher->place = Watcher::Place::kDead;
   watcher->pinned = nullptr;
   --state_->watchers;
+  ETCDD_LOG(kWarn, "a watch ends as compacted, because one revision does not fit",
+            {{"client", sink_->CallerName()}, {"revision", revision}, {"bytes", bytes}});
   // The Go client drops a reason alone, and Kubernetes would repeat the watch instead of listing.
   Cancel(watcher->id,
          absl::StrCat(kExhausted, "the events of revision ", revision, " take at least ", bytes,

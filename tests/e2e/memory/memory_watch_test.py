@@ -72,6 +72,7 @@ class MemoryWatchTest(MemoryCase):
         end = next(whole)
         self.assertRegex(end.cancel_reason, TOO_LONG % revision)
         self.assertEqual(end.compact_revision, revision + 1)
+        self.running.wait_for_log("a watch ends as compacted, because one revision does not fit")
         self.assert_never_over_the_limit()
 
     def test_history_of_many_deletions(self):

@@ -12,8 +12,8 @@
 #include "mvcc/watch/watch_codec.h"
 #include "mvcc/watch/watch_state.h"
 #include "server/base/api_error.h"
-#include "server/base/log.h"
 #include "server/base/check.h"
+#include "server/base/log.h"
 
 namespace etcdd::mvcc {
 namespace {
@@ -152,7 +152,10 @@ void WatchStream::Cancel(int64_t watch_id, std::string_view reason, int64_t comp
   Stop(it->second.get());
   Count(*it->second, -1);
   watchers_.erase(it);
-  Answer({.watch_id = watch_id, .canceled = true, .compact_revision = compact_revision, .cancel_reason = reason});
+  Answer({.watch_id = watch_id,
+          .canceled = true,
+          .compact_revision = compact_revision,
+          .cancel_reason = reason});
   if (was_in_parts) EndParts();
 }
 
@@ -176,7 +179,8 @@ void WatchStream::EndTooLong(Watcher* watcher, int64_t revision, size_t bytes) {
          absl::StrCat(kExhausted, "the events of revision ", revision, " take at least ", bytes,
                       " bytes, and this member has memory for ",
                       state_->RevisionBytesMax(sink_->copies()),
-                      " in one response; watch with fragment, or from a later revision"), revision + 1);
+                      " in one response; watch with fragment, or from a later revision"),
+         revision + 1);
 }
 
 void WatchStream::EndCompacted(Watcher* watcher) {

@@ -245,7 +245,8 @@ class RestoredAloneTest(AutoCase):
         self.ask(missed, lambda client: client.put(b"earlier", b"v"))
         kill(missed, third)
         self.ask(first.launch(), lambda client: client.put(b"new", b"v"))
-        self.assertIn("that a restore has made", utl("failover", "--", *missed.command()[1:]).stderr)
+        refused = utl("failover", "--", *missed.command()[1:])
+        self.assertIn("that a restore has made", refused.stderr)
 
     def test_its_first_start_waits_while_the_former_cluster_runs(self):
         first, *former = self.restored()

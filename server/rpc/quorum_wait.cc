@@ -104,16 +104,17 @@ bool QuorumWait::MustMove(const CallContext& call, const Method& method) const {
 
 // The Go client logs in anew for each try of a keepalive stream, and pauses for 500 ms after an
 // error. If both steps could fail here, its turns among the endpoints could miss the others for
-// long. A login that returns before that pause has ended has found no better member.
+// long. A login that keeps returning has found no better member.
 bool QuorumWait::MovesLogin(const CallContext& call) {
-  constexpr absl::Duration kReturnsWithin = absl::Milliseconds(400);
+  constexpr size_t kMovesMax = 3;
+  constexpr absl::Duration kMoveCountsFor = absl::Seconds(10);
   if (!IsGoClient(call) || !call.method().ends_with(".Auth/Authenticate")) return false;
   const absl::Duration now = server_->clock().Monotonic();
-  while (!moves_.empty() && now - moves_.front().first > kReturnsWithin) {
-    moved_clients_.erase(moves_.front().second);
-    moves_.pop_front();
+  for (; !moves_.empty() && now - moves_.front().first > kMoveCountsFor; moves_.pop_front()) {
+    moved_clients_.erase(moved_clients_.find(moves_.front().second));
   }
-  if (!moved_clients_.insert(call.memory_owner()).second) return false;
+  if (moved_clients_.count(call.memory_owner()) >= kMovesMax) return false;
+  moved_clients_.insert(call.memory_owner());
   moves_.emplace_back(now, call.memory_owner());
   return true;
 }

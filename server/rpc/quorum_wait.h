@@ -95,8 +95,8 @@ class QuorumWait {
   bool review_due_ = false;
   std::vector<Waiter> waiters_;
   absl::Duration sent_away_at_ = -absl::InfiniteDuration();
-  // The clients whose login has just moved, and since when.
-  std::set<const base::MemoryOwner*> moved_clients_;
+  // The recent moves of logins, by client and by time.
+  std::multiset<const base::MemoryOwner*> moved_clients_;
   std::deque<std::pair<absl::Duration, const base::MemoryOwner*>> moves_;
   base::Lifetime lifetime_;
 };

@@ -10,6 +10,7 @@ import grpc
 import api
 import logins
 import member
+import polling
 from case import ProcessesTest
 
 LETS_IN = "not ready without a leader; clients get only status, member list and probes"
@@ -104,9 +105,11 @@ class NoMajorityTest(ProcessesTest):
             return raised.exception.details()
         self.until("no leader", lambda: "no leader" in refusal(strict))
         go_client = [*strict, ("client-api-version", "3.7")]
-        self.assertEqual(refusal(go_client), "there is no connection available")
-        # One that comes back at once has no better endpoint.
-        self.until("its answer", lambda: "no leader" in refusal(go_client))
+        answers = []
+        # One that keeps coming back has no better endpoint, however long its turns take.
+        polling.until("no leader", lambda: answers.append(refusal(go_client)) or
+                      "no leader" in answers[-1], pause_seconds=0.5)
+        self.assertEqual(answers[0], "there is no connection available")
 
     def test_it_tells_only_those_who_may_know(self):
         cluster = self.started(3)

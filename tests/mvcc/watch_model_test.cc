@@ -134,13 +134,15 @@ class CheckedClient {
     Expectation& watch = it->second;
     if (response.compact_revision() != 0) {
       EXPECT_FALSE(watch.ended);
-      EXPECT_EQ(response.header().revision(), 0);
       EXPECT_LT(watch.next, response.compact_revision());
-      ++compacted_;
     }
     if (!response.cancel_reason().empty()) {
       EXPECT_FALSE(watch.create.fragment);
+      EXPECT_NE(response.compact_revision(), 0);
       ++too_long_;
+    } else if (response.compact_revision() != 0) {
+      EXPECT_EQ(response.header().revision(), 0);
+      ++compacted_;
     }
     watch.ended = true;
   }

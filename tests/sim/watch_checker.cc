@@ -90,6 +90,7 @@ class WatchChecker {
     const int64_t compact = response.compact_revision();
     if (compact == 0) return;  // asked for
     if (compact <= next_) Fail("cancelled for a compaction it is not touched by", response);
+    if (!response.cancel_reason().empty()) return;  // a revision did not fit (WATCH-041)
     for (const Operation& operation : history_.operations) {
       if (operation.kind == OperationKind::kCompact && operation.call < time &&
           operation.result != Result::kRefused && operation.compact_revision >= compact) {

@@ -4,7 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "absl/synchronization/mutex.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcdd/proxy_commands.h"
 #include "server/base/log.h"
@@ -35,10 +34,6 @@ int Run(const std::vector<std::string>& arguments) {
 }  // namespace
 
 int main(int argc, char** argv) {
-#ifdef NDEBUG
-  // Debian builds Abseil with its deadlock detector, which takes a global lock with every mutex.
-  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
-#endif
   etcdd::os::LogUncaughtExceptions();
   etcdd::server::FollowUsableProcessors();
   const int code = etcdd::os::RunWithLargeStacks([&] { return Run({argv, argv + argc}); });

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <functional>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -71,6 +72,15 @@ TEST(Mutex, HandsOverThroughConditionVariables) {
   play(0);
   odd.join();
   EXPECT_EQ(turns, 1000);
+}
+
+TEST(Mutex, NewOnesAtOldAddressesMayBeLockedInAnotherOrder) {
+  std::optional<absl::Mutex> mutexes[2];
+  for (const int first : {0, 1}) {
+    const absl::MutexLock outer(&mutexes[first].emplace());
+    const absl::MutexLock inner(&mutexes[1 - first].emplace());
+    mutexes[first]->AssertHeld();
+  }
 }
 
 TEST(Mutex, TryLockGuardsWhenItSucceeds) {

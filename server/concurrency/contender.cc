@@ -12,6 +12,15 @@ namespace {
 constexpr char kSessionExpired[] = "mutex: session is expired";
 constexpr char kNotLeader[] = "election: not leader";
 
+// By its text, since the code is Unknown here.
+bool IsDenial(const absl::Status& status) {
+  using enum base::ErrorId;
+  for (const auto id : {kPermissionDenied, kUserEmpty, kAuthOldRevision, kInvalidAuthToken}) {
+    if (status.message() == base::ApiError(id).message()) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Contender::Contender(const Parts& parts, Options options, Done done)
@@ -25,10 +34,6 @@ void Contender::Start() {
 }
 
 auth::AuthInfo Contender::Admitted() const { return parts_.member->auth().AsOfNow(options_.who); }
-
-auth::AuthInfo Contender::AsRoot() const {
-  return {std::string(auth::kRootUser), auth::kAnyRevision, 0, options_.who.call};
-}
 
 void Contender::OnLease(absl::StatusOr<int64_t> lease) {
   if (over_) return;
@@ -150,11 +155,11 @@ void Contender::OnFirst(int64_t version) {
   put->set_key(place_.key);
   put->set_ignore_value(true);
   put->set_ignore_lease(true);
-  RunTxn(parts_, AsRoot(), txn,
+  RunTxn(parts_, Admitted(), txn,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> written) {
            if (self->over_) return;
            // If the request failed here, its key would keep the first place.
-           if (!written.ok() && !self->parts_.member->stopped()) {
+           if (!written.ok() && !IsDenial(written.status()) && !self->parts_.member->stopped()) {
              self->parts_.member->strand().PostAfter(kRetryInterval, [self] {
                if (!self->over_) self->Verify();
              });
@@ -211,8 +216,9 @@ void Contender::Withdraw(int tries_left) {
   if (!claim_->MayDelete()) return again();
   const etcdserverpb::TxnRequest txn = LeaveQueue(options_.name, place_.key, place_.create_revision,
                                                   claim_->IsUnused(place_.create_revision));
+  // As root: the client that could put the key may have lost that right since.
   RunTxn(
-      parts_, AsRoot(), txn,
+      parts_, {std::string(auth::kRootUser), auth::kAnyRevision, 0, options_.who.call}, txn,
       [server = parts_.member, again](const absl::StatusOr<etcdserverpb::TxnResponse>& withdrawn) {
         if (!withdrawn.ok() && !server->stopped()) again();
       });

@@ -57,8 +57,6 @@ class Contender : public std::enable_shared_from_this<Contender> {
  private:
   // The caller, whom server/rpc judges again after each change of users or roles.
   auth::AuthInfo Admitted() const;
-  // For writes that etcd does not ask of the client, which may have lost its right to the key.
-  auth::AuthInfo AsRoot() const;
   void OnLease(absl::StatusOr<int64_t> lease);
   void Enter();
   void OnEntered(absl::StatusOr<etcdserverpb::TxnResponse> entered);

@@ -110,10 +110,10 @@ probe() {
   print_copies "$1"
   print_settings
   shift 5
+  # shellcheck disable=SC2016
+  list='for file; do [ -r "$file" ] || echo "missing:$(printf %s "$file" | base64 -w 0)"; done'
   # Before the package is installed, its user does not exist.
-  reader=as_member
-  as_member true || reader=
-  for file; do $reader test -r "$file" || echo "missing:$(printf %s "$file" | base64 -w 0)"; done
+  as_member sh -c "$list" sh "$@" || sh -c "$list" sh "$@"
   cd /etc/etcdd || return 0
   for file in .installed.env .started.env .new-secrets .restore .applied.log membership.log \
     clients.crl .issued.pem server.crt; do

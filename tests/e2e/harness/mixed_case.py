@@ -1,6 +1,7 @@
 """What tests of clusters with members of etcd and of etcdd share: the releases of etcd, members
 that come and go, and the comparison of what all of them hold."""
 
+import itertools
 import json
 import os
 import subprocess
@@ -22,10 +23,10 @@ ETCD_FLAGS = ("--strict-reconfig-check=false", "--snapshot-count", "300")
 _SHORT_LOG = ("--snapshot-catchup-entries", "50")
 LONG_LOG_ENTRIES = 5000
 OURS = (*ETCD_FLAGS, *_SHORT_LOG)
-# Members compare their data all the time, and would stop all writes at a difference.
-_ETCD_ONLY = {"3.5": ("--experimental-corrupt-check-time", "1s"),
-              "3.6": ("--corrupt-check-time", "1s", *_SHORT_LOG),
-              "3.7": ("--corrupt-check-time", "1s", *_SHORT_LOG)}
+# The last flag takes the time between two comparisons of the members' data.
+_ETCD_ONLY = {"3.5": ("--experimental-corrupt-check-time",),
+              "3.6": (*_SHORT_LOG, "--corrupt-check-time"),
+              "3.7": (*_SHORT_LOG, "--corrupt-check-time")}
 
 
 def program(release, name="etcd"):
@@ -35,19 +36,29 @@ def program(release, name="etcd"):
                           check=True).stdout.strip()
 
 
-def kind_of(release, verifies=True):
-    """The class of members of that etcd. `verifies`: inconsistencies end it, and it is slow."""
+def kind_of(release, verifies=True, compares=True):
+    """The class of members of that etcd. `verifies`: inconsistencies end it, and it is slow.
+    `compares`: as leader, it compares the members' data each second, and a difference stops all
+    writes."""
     path = program(release)
+    flags = (*_ETCD_ONLY[minor_of(release)], "1s" if compares else "0s")
 
     class Etcd(member.Member):
         ready = member.StockEtcd.ready
 
         def __init__(self, *args, **options):
-            super().__init__("--logger", "zap", *_ETCD_ONLY[minor_of(release)], *args,
-                             program=path, **options)
+            super().__init__("--logger", "zap", *flags, *args, program=path, **options)
             if verifies:
                 self.environment["ETCD_VERIFY"] = "all"
     return Etcd
+
+
+def kind_under_load(release):
+    """Makes members that verify or compare, by turns. One that does both reads its whole history
+    each second, and blocks its apply meanwhile. After some thousand revisions on a busy machine,
+    that takes the whole second, and the member falls behind for good."""
+    kinds = itertools.cycle((kind_of(release, compares=False), kind_of(release, verifies=False)))
+    return lambda *args, **options: next(kinds)(*args, **options)
 
 
 def minor_of(release):

@@ -19,7 +19,7 @@ import mixed_case
 import netns
 import small_disk
 from chaos_case import SLOW
-from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
+from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_under_load
 
 _NO_NETWORK = netns.usable()
 _CHANGES = 3 if SLOW else 1
@@ -33,7 +33,7 @@ class MixedChaosTest(MixedCase):
     def there_and_back(self, cluster, load, trouble, options=lambda: {}):
         """`trouble(members)` happens to some of these before, during and after each change."""
         trouble(cluster.members)
-        for kind, args in (member.Member, OURS), (kind_of(self.release), ETCD_FLAGS):
+        for kind, args in (member.Member, OURS), (kind_under_load(self.release), ETCD_FLAGS):
             for old in list(cluster.members)[:_CHANGES]:
                 there = list(cluster.members)
                 new = self.announce(cluster, kind, args, **options())
@@ -81,7 +81,7 @@ class MixedChaosTest(MixedCase):
         cluster.members[cluster.members.index(old)] = heir
 
     def test_killed_and_paused(self):
-        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=kind_of(self.release))
+        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=kind_under_load(self.release))
 
         def trouble(members):
             for victim in {self.rng.choice(members), self.rng.choice(members)}:
@@ -99,7 +99,7 @@ class MixedChaosTest(MixedCase):
     def test_in_place_after_kills(self):
         """What a killed member of etcd left behind is taken over, also while another one is gone
         for a moment."""
-        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=kind_of(self.release))
+        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=kind_under_load(self.release))
         for old in list(cluster.members):
             load.progress(self.rng.randrange(100))
             old.kill()
@@ -121,7 +121,8 @@ class MixedChaosTest(MixedCase):
         """One member at a time, both ways or one way, whether it leads or not."""
         net = netns.Network(3 + 2 * _CHANGES)
         self.addCleanup(net.close)
-        cluster, load = self.chaos(3, *ETCD_FLAGS, places=net.places, kind=kind_of(self.release))
+        cluster, load = self.chaos(3, *ETCD_FLAGS, places=net.places,
+                                   kind=kind_under_load(self.release))
         free = iter(net.places[3:])
 
         def trouble(members):
@@ -145,7 +146,8 @@ class MixedChaosTest(MixedCase):
         """A member is cut off, falls behind, and is taken over before the network returns."""
         net = netns.Network(3)
         self.addCleanup(net.close)
-        cluster, load = self.chaos(3, *ETCD_FLAGS, places=net.places, kind=kind_of(self.release))
+        cluster, load = self.chaos(3, *ETCD_FLAGS, places=net.places,
+                                   kind=kind_under_load(self.release))
         for old in list(cluster.members):
             net.isolate(net.hosts.index(old.host))
             load.progress(20)
@@ -172,7 +174,8 @@ class MixedChaosTest(MixedCase):
     @unittest.skipUnless(os.geteuid() == 0, "mounts file systems")
     def test_in_place_on_full_disks(self):
         """A take-over without room fails. etcd goes on with its files, and the next one works."""
-        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=self.on_small_disk(kind_of(self.release)))
+        etcd = self.on_small_disk(kind_under_load(self.release))
+        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=etcd)
         for old, free_kib in zip(list(cluster.members), (0, 1024, 16384)):
             old.kill()
             ballast = small_disk.fill(old.data_dir, free_kib)
@@ -193,7 +196,8 @@ class MixedChaosTest(MixedCase):
     def test_full_disks(self):
         """etcd ends when it cannot write, and etcdd waits. Both go on once there is space."""
         self.ended = {"etcd": 0, "etcdd": 0}
-        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=self.on_small_disk(kind_of(self.release)))
+        etcd = self.on_small_disk(kind_under_load(self.release))
+        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=etcd)
 
         def trouble(members, to_the_end=False):
             victim = self.rng.choice(members)
@@ -216,7 +220,7 @@ class MixedChaosTest(MixedCase):
                 self.ended["etcdd"] += 1
                 self.until("a read", lambda: self.clients[victim].get(b"none"))
             load.progress(20)
-        for kind, args in (member.Member, OURS), (kind_of(self.release), ETCD_FLAGS):
+        for kind, args in (member.Member, OURS), (kind_under_load(self.release), ETCD_FLAGS):
             for old in list(cluster.members)[:_CHANGES]:
                 trouble(cluster.members)
                 there = list(cluster.members)

@@ -22,7 +22,7 @@ import logins
 import member
 import mixed_case
 from chaos_case import SLOW, STEADY_TICKS
-from mixed_case import ETCD_FLAGS, LONG_LOG_ENTRIES, OURS, MixedCase, kind_of
+from mixed_case import ETCD_FLAGS, LONG_LOG_ENTRIES, OURS, MixedCase, kind_of, kind_under_load
 
 _ROUNDS = mixed_case.option("--rounds", 10 if SLOW else 1)
 _OUTSTANDING = mixed_case.option("--outstanding", 4)
@@ -79,7 +79,7 @@ class MixedClusterTest(MixedCase):
             self.compare(cluster.members)
 
     def test_there_and_back_under_load(self):
-        etcd = kind_of(self.release)
+        etcd = kind_under_load(self.release)
         cluster, load = self.chaos(3, *ETCD_FLAGS, kind=etcd)
         if self.minor == "3.5":
             self.fill(cluster.members[0])
@@ -112,7 +112,7 @@ class MixedClusterTest(MixedCase):
 
     def test_in_place(self):
         """Each member goes on as etcdd with its own data; then the cluster leaves etcd's rules."""
-        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=kind_of(self.release))
+        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=kind_under_load(self.release))
         self.assertIn("3 of 3 members run etcd", self.next_step(cluster.members))
         self.until("a failed command stops the tool", lambda: "exit code 3" in self.migrate(
             cluster.members, "--run", "exit 3").stderr)

@@ -351,6 +351,20 @@ install_package() {
   esac
 }
 
+# warn_of_other_program SCRIPT. Only a running member shows which program a script starts. This is
+# no refusal, because the script can start the package's program only once that is installed.
+warn_of_other_program() {
+  program=$(head -z -n 1 "/proc/$(member_process)/cmdline" 2>/dev/null | tr -d '\0')
+  case $program in "$1") return 0 ;; /*/etcdd) ;; *) return 0 ;; esac
+  is_program_of_package "$program" ||
+    echo "Warning: the package does not replace $program, which $1 has started. Let that script" \
+      "start /usr/bin/etcdd. Then restart the members, one at a time."
+}
+
+is_program_of_package() {
+  case $(readlink -m -- "$1") in /usr/bin/etcdd | /bin/etcdd) ;; *) return 1 ;; esac
+}
+
 # With any other, the service would go on with its present program.
 check_kind_of_package() {
   case $package in
@@ -363,12 +377,12 @@ check_kind_of_package() {
       runs=$(systemctl show --property ExecStart etcdd | grep -oE '[^ =]*/bin/etcdd ' | head -n 1)
       runs=${runs% }
       # A link or a script may lead to the package's program.
-      case $(readlink -m -- "${runs:-/usr/bin/etcdd}") in /usr/bin/etcdd | /bin/etcdd) ;; *)
+      if ! is_program_of_package "${runs:-/usr/bin/etcdd}"; then
         head -c 2 -- "$runs" 2>/dev/null | grep -q '#!' ||
           fail "the service runs $runs, and the package installs /usr/bin/etcdd." \
             "Remove the unit or drop-in that says so; \`systemctl cat etcdd\` shows it."
-        ;;
-      esac
+        warn_of_other_program "$runs"
+      fi
       # apt says what is wrong with a file that is no package.
       given=$(dpkg-deb --field -- "$package" Package 2>/dev/null) || return 0
       [ "$given" = etcdd ] || fail "this is the package $given. Give the package etcdd."

@@ -131,6 +131,12 @@ class PackageTest(case.ClusterTest):
                       self.on_machine(f"! {install} /packages/etcdd.deb 2>&1"))
         self.on_machine("printf '#!/bin/sh\\nexec /usr/bin/etcdd\\n' >/usr/local/bin/etcdd && "
                         f"chmod +x /usr/local/bin/etcdd && {install} /packages/etcdd.deb")
+        self.on_machine("cp /usr/bin/etcdd /opt && sed -i s,/usr/bin,/opt, /usr/local/bin/etcdd && "
+                        "systemctl restart etcdd")
+        self.assertIn("Warning: the package does not replace /opt/etcdd",
+                      self.on_machine(f"{install} /packages/etcdd.deb"))
+        self.on_machine("sed -i s,/opt,/usr/bin, /usr/local/bin/etcdd && systemctl restart etcdd")
+        self.assertNotIn("does not replace", self.on_machine(f"{install} /packages/etcdd.deb"))
         self.on_machine(f"rm {unit} /usr/local/bin/etcdd && systemctl daemon-reload")
 
         # A member whose stop has failed.

@@ -106,7 +106,7 @@ class NoMajorityTest(ProcessesTest):
         self.until("no leader", lambda: "no leader" in refusal(strict))
         go_client = [*strict, ("client-api-version", "3.7")]
         answers = []
-        # One that keeps coming back has no better endpoint, however long its turns take.
+        # One that returns three times within 10 s has no better endpoint.
         polling.until("no leader", lambda: answers.append(refusal(go_client)) or
                       "no leader" in answers[-1], pause_seconds=0.5)
         self.assertEqual(answers[0], "there is no connection available")

@@ -432,8 +432,9 @@ bool WouldStopServingMembers(const Machine& m, const Facts& facts) {
 }
 
 std::string MissingFilesText(const Machine& m) {
-  return absl::StrCat(m.name, " (", m.address, ") would not start again, because it cannot read ",
-                      m.missing_files, ". Put that back, and let the user etcdd read it");
+  return absl::StrCat(m.name, " (", m.address, ") would not start again, because it cannot use ",
+                      m.missing_files,
+                      ". Put back what is missing or empty, and give the user etcdd access");
 }
 
 Step NextStep(const Facts& facts, Allowances allows) {

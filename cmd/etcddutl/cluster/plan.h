@@ -32,7 +32,7 @@ struct Machine {
   std::string stale_files;    // those that differ, and that need no restart
   std::string restart_cause;  // empty: it needs none
   std::string newer_files;    // those that another copy of the directory has installed
-  std::string missing_files;  // that it cannot read, and that its settings will go on naming
+  std::string missing_files;  // that it cannot use, and that its settings will go on naming
   std::string versions;       // what a start or restart changes, such as "from 1.3.0 to 1.4.0"
   Service service = Service::kStopped;
   bool is_disabled = false;      // it would not start after a reboot

@@ -58,14 +58,19 @@ std::string NamesThatDiffer(const init::Variables& found, const init::Variables&
 std::vector<std::string> FilesNamedIn(const std::string& settings) {
   init::Variables variables = VariablesOf(settings);
   std::vector<std::string> files;
-  for (const char* name : kFileVariables) files.push_back(variables[name]);
+  const auto add = [&files](absl::string_view prefix, absl::string_view path) {
+    // A relative path depends on the service's working directory.
+    if (absl::StartsWith(path, "/")) files.push_back(absl::StrCat(prefix, path));
+  };
+  for (const char* name : kFileVariables) add("", variables[name]);
   for (absl::string_view option : absl::StrSplit(variables["ETCD_AUTH_TOKEN"], ',')) {
-    if (absl::ConsumePrefix(&option, "pub-key=") || absl::ConsumePrefix(&option, "priv-key=")) {
-      files.emplace_back(option);
+    if (absl::ConsumePrefix(&option, "priv-key=")) {
+      add("", option);
+    } else if (absl::ConsumePrefix(&option, "pub-key=")) {
+      add("may-be-empty:", option);
     }
   }
-  // A relative path depends on the service's working directory.
-  std::erase_if(files, [](const std::string& path) { return !path.starts_with('/'); });
+  add("written:", variables["ETCD_AUDIT_LOG_PATH"]);
   return files;
 }
 
@@ -103,6 +108,7 @@ std::vector<std::string> Probe::FilesToStart() const { return FilesNamedIn(FileT
 // A restart installs the files of the folder.
 std::string Probe::MissingFiles(const DesiredMember& member) const {
   std::vector<std::string> paths = FilesNamedIn(member.folder.at(init::kMemberSettings));
+  for (std::string& path : paths) path.erase(0, path.find('/'));
   for (const auto& [file, content] : member.folder)
     std::erase(paths, init::Installed(file.c_str()));
   std::erase_if(paths, [this](const std::string& path) {

@@ -32,7 +32,9 @@ class Probe {
   // Of the machine's present settings; empty if they lack it.
   std::string Setting(const std::string& variable) const;
 
-  // The certificates, keys and secrets that those settings name.
+  // The certificates, keys and secrets that those settings name, and the audit log. A member must
+  // be able to read each, and needs its content, unless the path has a prefix: "may-be-empty:", or
+  // "written:" for a file that the member writes or creates.
   std::vector<std::string> FilesToStart() const;
 
   // The request `probe`. Call it on the output of `print_settings`.

@@ -65,6 +65,24 @@ print_environment() {
     done' <"$1/environ"
 }
 
+# print_unusable FILE...: those that would fail the member's start, each on a line in base64.
+# Probe::FilesToStart explains their prefixes.
+# shellcheck disable=SC2016
+print_unusable() {
+  # The member creates missing directories. The file may be on a share that hangs.
+  can_write='while [ ! -e "$1" ]; do set -- "$(dirname -- "$1")"; done; [ -w "$1" ]'
+  list='for file; do
+    path=/${file#*/}
+    case $file in
+      written:*) timeout -s KILL 3 sh -c "$0" sh "$path" >/dev/null 2>&1 ;;
+      may-be-empty:*) [ -r "$path" ] ;;
+      *) [ -r "$path" ] && { [ -s "$path" ] || [ ! -f "$path" ]; } ;;
+    esac || { printf %s "$path" | base64 -w 0 && echo; }
+  done'
+  # Before the package is installed, its user does not exist.
+  as_member sh -c "$list" "$can_write" "$@" || sh -c "$list" "$can_write" "$@"
+}
+
 # probe NAME DATA_DIR WAL_DIR METRICS_URLS ARCHIVE_DIR FILE...: prints a line "KEY VALUE" for each
 # fact. No secret file leaves the machine.
 probe() {
@@ -110,10 +128,7 @@ probe() {
   print_copies "$1"
   print_settings
   shift 5
-  # shellcheck disable=SC2016
-  list='for file; do [ -r "$file" ] || echo "missing:$(printf %s "$file" | base64 -w 0)"; done'
-  # Before the package is installed, its user does not exist.
-  as_member sh -c "$list" sh "$@" || sh -c "$list" sh "$@"
+  print_unusable "$@" | sed 's/^/missing:/'
   cd /etc/etcdd || return 0
   for file in .installed.env .started.env .new-secrets .restore .applied.log membership.log \
     clients.crl .issued.pem server.crt; do

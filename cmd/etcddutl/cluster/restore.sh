@@ -212,9 +212,8 @@ check_upload() {
 check_start() {
   "$(path_of etcdd)" --version >/dev/null || refuse "its etcdd does not run"
   case $(systemctl is-enabled etcdd 2>/dev/null) in masked*) refuse "its service is masked" ;; esac
-  for file; do
-    as_member test -r "$file" ||
-      refuse "it would not start again, because the user etcdd cannot read $file"
+  for path in $(print_unusable "$@"); do
+    refuse "it would not start again, because the user etcdd cannot use $(echo "$path" | base64 -d)"
   done
   copy_settings
   for file in /etc/etcdd/*; do [ ! -f "$file" ] || ln -sf "$file" "$folder"; done

@@ -48,7 +48,7 @@ std::vector<std::string> DifferencesOf(const Machine& m, const Facts& facts, con
     all.push_back("has " + m.newer_files + " from another copy of the directory");
   if (m.is_disabled) all.emplace_back("would not start after a reboot");
   if (!m.missing_files.empty()) {
-    all.push_back("would not start again, because it cannot read " + m.missing_files);
+    all.push_back("would not start again, because it cannot use " + m.missing_files);
   }
   if (m.has_outdated_list) all.emplace_back("has a folder whose clients.crl lacks revocations");
   if (!backup.fault.empty()) all.push_back(backup.fault);

@@ -210,6 +210,8 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do("etcddutl cluster status")
 
         m1.do("openssl rand -hex 32 | tee /etc/password >/etc/jwt.key")
+        m1.do("install -d -m 700 -o etcdd /var/lib/audit")
+        desk.do("echo ETCD_AUDIT_LOG_PATH=/var/lib/audit/2027/log >>cluster/m1/etcdd.env")
         desk.do("echo ETCD_ROOT_PASSWORD_FILE=/etc/password >>cluster/m1/etcdd.env")
         desk.do("echo ETCD_AUTH_TOKEN=jwt,sign-method=HS256,priv-key=/etc/jwt.key "
                 ">>cluster/m1/etcdd.env && sed -i s,/backups/etcd,/backups/etcd/2027/a, "
@@ -218,6 +220,11 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         self.fails("etcddutl cluster status", "would not start again", "/etc/password")
         m1.do("install -m 600 /etc/password.old /etc/password")
         self.fails("etcddutl cluster status", "would not start again", "/etc/password")
+        m1.do("install -m 644 /dev/null /etc/password && mv /var/lib/audit /var/lib/old")
+        self.fails("etcddutl cluster status", "would not start", "/etc/password", "audit/2027/log")
+        m1.do("mkdir -p /var/lib/audit/2027")
+        self.fails("etcddutl cluster status", "would not start", "audit/2027/log")
+        m1.do("rmdir /var/lib/audit/2027 && chown etcdd /var/lib/audit")
         m1.do("mv /etc/password.old /etc/password && mv /etc/jwt.key /etc/jwt.old")
         for command in APPLY, "etcddutl cluster status":
             self.fails(command, "would not start again", "/etc/jwt.key")

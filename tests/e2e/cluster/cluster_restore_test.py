@@ -130,7 +130,7 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.desk.do(". cluster/admin/*.env && etcdctl put greeting hello && " + SAVE)
         before = self.processes()
         m1.do("mv /etc/etcdd/server.key .")
-        self.fails(RESTORE + " s.db", "cannot read /etc/etcdd/server.key")
+        self.fails(RESTORE + " s.db", "cannot use /etc/etcdd/server.key")
         m1.do("mv server.key /etc/etcdd")
         # The copy grows beyond the free space.
         m1.do("umount -n /usr/local/bin/etcddutl")

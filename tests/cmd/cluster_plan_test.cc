@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/base/config.h"
 #include "cmd/etcddutl/cluster/last_seen.h"
 #include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/cluster/preconditions.h"
@@ -458,14 +459,22 @@ class Simulation {
   size_t applied_changes_ = 0;  // of the newest directory that has changed the membership
 };
 
+#ifdef ABSL_HAVE_ADDRESS_SANITIZER
+constexpr uint64_t kSeeds = 500;  // the planner is not optimised there
+#else
+constexpr uint64_t kSeeds = 10000;
+#endif
+
 TEST(ClusterPlanTest, NoStepBreaksARuleAndTheLastRunSucceeds) {
   std::map<Action, int> counts;
-  for (uint64_t seed = 1; seed <= 10000 && !HasFailure(); ++seed) {
+  for (uint64_t seed = 1; seed <= kSeeds && !HasFailure(); ++seed) {
     SCOPED_TRACE(testing::Message() << "seed " << seed);
     Simulation(seed, &counts).Live();
   }
   EXPECT_EQ(counts.size(), 10U);
-  for (const auto& [action, count] : counts) EXPECT_GT(count, 500) << static_cast<int>(action);
+  for (const auto& [action, count] : counts) {
+    EXPECT_GT(count, static_cast<int>(kSeeds / 20)) << static_cast<int>(action);
+  }
 }
 
 }  // namespace

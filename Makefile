@@ -52,8 +52,8 @@ REPORT = python3 -B tests/report/report.py
 OF_PROCESSES = e2e|conformance|bench-smoke
 NOT_SHORT = long|docker|slow|ecosystem|mutation|guests
 # The tests that .ci/run leaves out.
-OUTSIDE_CI = test-slow test-ecosystem mutation test-in-arm64 test-robustness test-kubernetes \
-             test-dist test-guests compile-alone
+OUTSIDE_CI = sanitize test-slow test-ecosystem mutation test-in-arm64 test-robustness \
+             test-kubernetes test-dist test-guests compile-alone
 # The plugin of today or the program of Debian 12, whichever is there.
 COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || \
             echo docker-compose) -f docker/compose.yaml
@@ -77,7 +77,7 @@ endef
 .PHONY: compile-commands compile-alone sanitize-build deps-go test-outside-ci test-in-arm64
 .PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64 test-guests
 .PHONY: new-release release-files release-files-in-container github-draft lint-workflows figures
-.PHONY: test-robustness
+.PHONY: test-robustness sanitize-short
 
 help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
@@ -100,7 +100,7 @@ help:
 	@echo 'make test-kubernetes  the conformance tests of Kubernetes that need no kubelet'
 	@echo 'make test-guests  the packages and tarballs in virtual machines (tests/guests/README.md)'
 	@echo 'make test-robustness  etcd'"'"'s own checker judges histories with faults; needs root'
-	@echo 'make test-outside-ci  hours: slow tests, ecosystem, mutation, arm64, tarballs, guests'
+	@echo 'make test-outside-ci  hours: the tests that .ci/run leaves out'
 	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
 	@echo 'make figures   hours: measure and rewrite the tables and charts of docs/performance.md'
 	@echo 'make sanitize  the fast tests under ASan and UBSan, real members under TSan'
@@ -153,8 +153,8 @@ lint: deps-test lint-workflows
 	@$(call compile,editor)
 	$(HUGE_PAGES) python3 -B tests/tidy/lint.py --jobs $(JOBS)
 
-sanitize: sanitize-build
-	@$(REPORT) asan-ubsan '-j $(JOBS)'
+sanitize sanitize-short: sanitize-build
+	@$(REPORT) $(@:sanitize%=asan-ubsan%) '-j $(JOBS)'
 	@$(REPORT) tsan '-j $(JOBS)'
 
 package: deps release
@@ -178,7 +178,7 @@ $(TOOL): $(SOURCES)
 	$(IN_CONTAINER) release
 	touch -c $(SERVER) $@
 
-test test-all test-unit lint sanitize:
+test test-all test-unit lint sanitize sanitize-short:
 	$(IN_CONTAINER) $@
 
 package:

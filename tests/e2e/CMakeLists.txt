@@ -58,7 +58,7 @@ etcdd_e2e_test(NAME top_test TIMEOUT 180)
 
 # console/
 etcdd_e2e_test(NAME console_guards_test TIMEOUT 180)
-etcdd_e2e_test(NAME console_browser_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME console_browser_test TIMEOUT 900 LABELS slow)
 
 # security/
 etcdd_e2e_test(NAME audit_log_test AS audit_log_short WITH -k logins -k random TIMEOUT 180)
@@ -90,7 +90,6 @@ etcdd_e2e_test(NAME auto_start_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME init_test TIMEOUT 600)
 etcdd_e2e_test(NAME cluster_command_test TIMEOUT 2700 LABELS long)
 etcdd_e2e_test(NAME cluster_restore_test TIMEOUT 2700 LABELS long)
-etcdd_e2e_test(NAME ten_years_test TIMEOUT 2700 LABELS long)
 etcdd_e2e_test(NAME ten_years_test AS ten_years_slow WITH --seeds 50 TIMEOUT 10800 LABELS slow)
 etcdd_e2e_test(NAME peer_secret_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME chaos_test TIMEOUT 400 LABELS long)
@@ -282,9 +281,9 @@ etcdd_e2e_test(NAME kubespray_test TIMEOUT 1200 LABELS long)
 etcdd_e2e_test(NAME lintian_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME package_test TIMEOUT 1200 LABELS docker)
 etcdd_e2e_test(NAME restore_over_ssh_test TIMEOUT 3600 LABELS slow)
-etcdd_e2e_test(NAME talos_test TIMEOUT 1200 LABELS docker)
+etcdd_e2e_test(NAME talos_test TIMEOUT 1200 LABELS slow)
 etcdd_e2e_test(NAME tarball_test TIMEOUT 1200 LABELS long)
-etcdd_e2e_test(NAME tarball_build_test TIMEOUT 1200 LABELS long)
+etcdd_e2e_test(NAME tarball_build_test TIMEOUT 1200 LABELS slow)
 etcdd_e2e_test(NAME libraries_test TIMEOUT 180)
 etcdd_e2e_test(NAME new_release_test TIMEOUT 600)
 etcdd_e2e_test(NAME first_run_test TIMEOUT 120)
@@ -298,7 +297,7 @@ etcdd_e2e_test(NAME ${PROJECT_SOURCE_DIR}/tests/bench/faults/broken_member_test.
 # ../chart/
 set(chart ${PROJECT_SOURCE_DIR}/tests/chart)
 etcdd_e2e_test(NAME ${chart}/render_test.py AS chart_render TIMEOUT 1200 LABELS long)
-etcdd_e2e_test(NAME ${chart}/pods_test.py AS chart_short TIMEOUT 1200 LABELS docker)
+etcdd_e2e_test(NAME ${chart}/pods_test.py AS chart_pods TIMEOUT 1200 LABELS slow)
 etcdd_e2e_test(NAME ${chart}/cluster_test.py AS chart_slow TIMEOUT 7200 LABELS slow)
 
 # The long forms; an hour together.

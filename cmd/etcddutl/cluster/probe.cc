@@ -64,10 +64,8 @@ std::vector<std::string> FilesNamedIn(const std::string& settings) {
   };
   for (const char* name : kFileVariables) add("", variables[name]);
   for (absl::string_view option : absl::StrSplit(variables["ETCD_AUTH_TOKEN"], ',')) {
-    if (absl::ConsumePrefix(&option, "priv-key=")) {
-      add("", option);
-    } else if (absl::ConsumePrefix(&option, "pub-key=")) {
-      add("may-be-empty:", option);
+    if (absl::ConsumePrefix(&option, "pub-key=") || absl::ConsumePrefix(&option, "priv-key=")) {
+      add("may-be-empty:", option);  // one of the two is enough
     }
   }
   add("written:", variables["ETCD_AUDIT_LOG_PATH"]);

@@ -158,7 +158,7 @@ absl::StatusOr<std::string> AddMember(const Request& request) {
   // The machine keeps a removed member's files until that removal is applied.
   folder[kLastSeen] += directory.LastSeenOfRemoved(added.name);
   ETCDD_RETURN_IF_ERROR(CreateFolder(directory.PathOf(added.name), folder));
-  return StepsAfterAdd(request.dir, added.name, members);
+  return StepsAfterAdd(request.dir, added.name, members, directory.IsRotating());
 }
 
 absl::StatusOr<std::string> RemoveMember(const Request& request) {

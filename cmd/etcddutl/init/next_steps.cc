@@ -62,9 +62,13 @@ std::string StepsAfterCreate(const std::string& dir, const std::vector<Member>& 
 }
 
 std::string StepsAfterAdd(const std::string& dir, const std::string& name,
-                          const std::vector<Member>& members) {
+                          const std::vector<Member>& members, bool is_rotating) {
+  const std::string warning = absl::StrCat(
+      "Warning: ", name, " has a certificate of the new CA. To connect to it, a client ",
+      "needs the new ", kCaCertificate, " from its own folder.\n");
   return absl::StrCat("Wrote ", base::JoinPath(dir, name), ", and updated the other folders.\n",
-                      NoteOnVoters(members), ApplyCommand(dir, kWithPackage));
+                      is_rotating ? warning : "", NoteOnVoters(members),
+                      ApplyCommand(dir, kWithPackage));
 }
 
 std::string StepsAfterRemove(const std::string& dir, const std::string& name,

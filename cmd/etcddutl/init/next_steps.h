@@ -22,7 +22,7 @@ struct Recipients {
 std::string StepsAfterCreate(const std::string& dir, const std::vector<Member>& members,
                              const std::string& backup_url);
 std::string StepsAfterAdd(const std::string& dir, const std::string& name,
-                          const std::vector<Member>& members);
+                          const std::vector<Member>& members, bool is_rotating);
 // `aside` is the new path of the removed member's folder; it is empty if there was none.
 std::string StepsAfterRemove(const std::string& dir, const std::string& name,
                              const std::string& aside, const std::vector<Member>& others);

@@ -337,6 +337,17 @@ class InitTest(unittest.TestCase):
         self.assertEqual(before & self.secrets(), {(self.dir / "m1/peer.secret").read_bytes()})
         self.assertEqual(len({path.read_text() for path in self.dir.rglob("ca.crt")}), 1)
 
+    def test_a_member_that_is_added_during_a_rotation_needs_the_new_ca(self):
+        self.init("m1=a")
+        self.assertNotIn("Warning", self.init("add m2=b"))
+        self.init("rotate trust")
+        self.assertIn("m3 has a certificate of the new CA", self.init("add m3=c"))
+        self.rotate()
+        self.assertNotIn("Warning", self.init("add m4=d"))
+        shutil.rmtree(self.dir / "ca")
+        self.init("rebuild")
+        self.assertIn("m5 has a certificate of the new CA", self.init("add m5=e"))
+
     def test_a_run_that_is_killed_at_any_rename_can_be_repeated(self):
         if not shutil.which("strace") or self.execute("strace", "true").returncode != 0:
             self.skipTest("strace does not work here")

@@ -131,6 +131,8 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         before = self.processes()
         m1.do("mv /etc/etcdd/server.key .")
         self.fails(RESTORE + " s.db", "cannot use /etc/etcdd/server.key")
+        m1.do("install -m 644 /dev/null /etc/etcdd/server.key")
+        self.fails(RESTORE + " s.db", "cannot use /etc/etcdd/server.key")
         m1.do("mv server.key /etc/etcdd")
         # The copy grows beyond the free space.
         m1.do("umount -n /usr/local/bin/etcddutl")

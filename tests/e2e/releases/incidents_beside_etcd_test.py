@@ -11,6 +11,7 @@ import concurrent.futures
 import contextlib
 import enum
 import itertools
+import json
 import os
 import queue
 import shutil
@@ -18,6 +19,7 @@ import subprocess
 import sys
 import time
 import unittest
+import urllib.request
 
 import grpc
 
@@ -88,6 +90,13 @@ def put(of, key):
     return of.alive() and call(of, lambda client: client.put(key, b""))
 
 
+def has_cluster_version(of):
+    with contextlib.suppress(OSError), urllib.request.urlopen(
+            f"http://{of.endpoint}/version", timeout=5) as reply:
+        return json.load(reply)["etcdcluster"] != "not_decided"
+    return False
+
+
 def wait_for(condition, seconds):
     return polling.result_or_none(condition, seconds, pause_seconds=0.25)
 
@@ -125,6 +134,8 @@ class Machines:
             m.args += ["--initial-cluster", self.cluster.initial_cluster(self.members[:count])]
             if m is not first:
                 m.args += ["--initial-cluster-state", "existing"]
+                # etcd cannot join before that, and the add takes the quorum that would decide it.
+                self.must("cluster version", lambda: has_cluster_version(first))
                 request = api.message("MemberAddRequest")(peerURLs=[m.peer_url])
                 self.must("member add", lambda: call(
                     first, lambda client: client.MemberAdd(request, timeout=10)))

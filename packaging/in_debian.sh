@@ -22,6 +22,12 @@ volumes=(--volume "$root:/src/etcdd:ro" --volume "$root/build/$release:/src/etcd
 [ ! -d "$root/../shared" ] || volumes+=(--volume "$root/../shared:/src/shared:ro")
 # More options for `docker run`.
 read -ra options <<<"${ETCDD_DOCKER_OPTIONS:-}"
+# Go downloads its modules over TLS, perhaps through a proxy whose CA only this machine trusts.
+trusted=${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}
+if [ -r "$trusted" ]; then
+  install -m 644 "$trusted" "$root/build/$release/host-ca.crt"
+  options=(--env SSL_CERT_FILE=/src/etcdd/build/host-ca.crt "${options[@]}")
+fi
 
 # SELinux would deny the container the sources. Their owner, as the container sees it, is the right
 # owner of the results under rootless Docker too. git reads another user's clone only if it is told.

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""What `make` does before it compiles: it counts the jobs, and installs packages. apt, sudo and
-the kernel's files are fakes."""
+"""What `make` does before it compiles: it counts the jobs, installs packages, or starts a container.
+apt, sudo, Docker and the kernel's files are fakes."""
 
 import pathlib
 import shutil
@@ -119,6 +119,28 @@ class PackagesTest(FakeMachineTest):
         for wish in "install", "hold":
             self.script("dpkg-query", f"echo {wish} ok installed")
             self.assertEqual(self.make_deps(), "")
+
+
+class ContainerTest(FakeMachineTest):
+    def docker_run(self, **variables):
+        """The options that in_debian.sh gives to Docker, in a clone of its own."""
+        for name in "mkdir", "install":
+            (self.top / "bin" / name).symlink_to(shutil.which(name))
+        self.script("docker", 'echo "$*"')
+        for name in "docker/base-image.sh", "packaging/version.sh":
+            self.write(f"clone/{name}", "#!/bin/sh").chmod(0o755)
+        script = shutil.copy(ROOT / "packaging/in_debian.sh", self.top / "clone/packaging")
+        return self.output(script, "bookworm", "tarball", **variables)
+
+    def test_it_trusts_the_certificate_authorities_of_its_host(self):
+        said = self.docker_run(SSL_CERT_FILE=self.write("bundle", "the CA of a proxy"))
+        self.assertIn(f"--volume {self.top}/clone/build/bookworm:/src/etcdd/build ", said)
+        self.assertIn("--env SSL_CERT_FILE=/src/etcdd/build/host-ca.crt ", said)
+        self.assertEqual((self.top / "clone/build/bookworm/host-ca.crt").read_text(),
+                         "the CA of a proxy\n")
+
+    def test_it_starts_on_a_host_without_that_file(self):
+        self.assertNotIn("SSL_CERT_FILE", self.docker_run(SSL_CERT_FILE=self.top / "none"))
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ volumes=(--volume "$root:/src/etcdd:ro" --volume "$root/build/$release:/src/etcd
 read -ra options <<<"${ETCDD_DOCKER_OPTIONS:-}"
 # Go downloads its modules over TLS, perhaps through a proxy whose CA only this machine trusts.
 trusted=${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}
-if [ -r "$trusted" ]; then
+if [ -f "$trusted" ] && [ -r "$trusted" ]; then
   install -m 644 "$trusted" "$root/build/$release/host-ca.crt"
   options=(--env SSL_CERT_FILE=/src/etcdd/build/host-ca.crt "${options[@]}")
 fi

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What `make` does before it compiles: it counts the jobs, installs packages, or starts a container.
+"""What `make` does before it compiles: it counts jobs, installs packages, or starts a container.
 apt, sudo, Docker and the kernel's files are fakes."""
 
 import pathlib

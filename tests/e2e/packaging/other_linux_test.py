@@ -12,7 +12,8 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-TOOLS = "bash cp dirname echo find grep id make mkdir nice nproc realpath sed sleep tail touch"
+TOOLS = ("bash cp dirname echo find grep id install make mkdir nice nproc realpath sed sleep tail "
+         "touch")
 SERVER = "build/bookworm/release/cmd/etcdd/etcdd"
 TOOL = "build/bookworm/release/cmd/etcddutl/etcddutl"
 DOCKER = f"""[ "$1" = run ] || exit 0

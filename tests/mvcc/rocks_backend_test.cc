@@ -7,9 +7,11 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <map>
 #include <memory>
 #include <random>
 #include <string>
@@ -114,6 +116,19 @@ class RocksBackendTest : public ::testing::Test {
       if (entry.path().extension() == extension) files.push_back(entry.path());
     }
     std::sort(files.begin(), files.end());
+    return files;
+  }
+  // By name. RocksDB deletes unused files in the background, so one can go after the listing.
+  std::map<std::string, struct stat> StatusOfFiles() const {
+    std::map<std::string, struct stat> files;
+    for (const auto& entry : std::filesystem::recursive_directory_iterator(root_)) {
+      struct stat file {};
+      if (stat(entry.path().c_str(), &file) != 0) {
+        EXPECT_EQ(errno, ENOENT) << entry.path();
+      } else if (S_ISREG(file.st_mode)) {
+        files[entry.path().filename()] = file;
+      }
+    }
     return files;
   }
   // Number of records up to the end, or to the error.
@@ -255,23 +270,21 @@ TEST_F(RocksBackendTest, AManifestRecordWithAZeroedHeadIsRefused) {
 }
 
 TEST_F(RocksBackendTest, FilesAreTheirOwnersAlone) {
-  using std::filesystem::perms;
   const auto check = [this] {
     int files = 0;
-    for (const auto& entry : std::filesystem::recursive_directory_iterator(root_)) {
-      if (!entry.is_regular_file()) continue;
-      const std::string name = entry.path().filename();
+    for (const auto& [name, file] : StatusOfFiles()) {
       if (name == "LOCK" || name.starts_with("LOG")) continue;  // nothing of ours is in them
       ++files;
-      EXPECT_EQ(entry.status().permissions(), perms::owner_read | perms::owner_write) << name;
+      EXPECT_EQ(file.st_mode & ALLPERMS, 0600u) << name;
     }
     EXPECT_GT(files, 4);
   };
   Put(0, 300);
   ASSERT_TRUE(backend_->Flush().ok());
   check();
+  backend_.reset();
   for (const auto& entry : std::filesystem::recursive_directory_iterator(root_)) {
-    if (entry.is_regular_file()) permissions(entry.path(), perms(0644));
+    if (entry.is_regular_file()) permissions(entry.path(), std::filesystem::perms(0644));
   }
   Open();
   check();
@@ -281,22 +294,21 @@ TEST_F(RocksBackendTest, FilesAreTheirOwnersAlone) {
 TEST_F(RocksBackendTest, WhatRootCreatesBelongsToTheFoldersOwner) {
   // Others have only files of their own.
   static const uid_t kService = geteuid() == 0 ? 12345 : geteuid();
-  const auto each_file = [this](const auto& visit) {
-    for (const auto& entry : std::filesystem::directory_iterator(Path())) visit(entry.path());
-  };
   Put(0, 10);
   backend_.reset();
   ASSERT_EQ(chown(Path().c_str(), kService, getegid()), 0);
-  each_file([](const auto& path) { ASSERT_EQ(chown(path.c_str(), kService, getegid()), 0); });
+  for (const auto& entry : std::filesystem::directory_iterator(Path())) {
+    ASSERT_EQ(chown(entry.path().c_str(), kService, getegid()), 0);
+  }
   Open();
   Put(10, 300);
   ASSERT_TRUE(backend_->Flush().ok());
-  each_file([](const auto& path) {
-    if (path.filename().string().starts_with("LOG")) return;  // each start has a new one
-    struct stat file {};
-    ASSERT_EQ(stat(path.c_str(), &file), 0);
-    EXPECT_EQ(file.st_uid, kService) << path;
-  });
+  const auto files = StatusOfFiles();
+  EXPECT_GT(files.size(), 4u);
+  for (const auto& [name, file] : files) {
+    if (name.starts_with("LOG")) continue;  // each start has a new one
+    EXPECT_EQ(file.st_uid, kService) << name;
+  }
 }
 
 // RocksDB lets a blob file go only when nothing in it is wanted: here one of ten is, everywhere.

@@ -161,6 +161,10 @@ foreach(name anonymous-read deep-txn empty-password learners-replay lease-gone l
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set_tests_properties(sim_finds_${name} PROPERTIES LABELS long TIMEOUT 900)
 endforeach()
+# CI does not plant the faults of the other simulators, but their patches must follow the sources.
+add_test(NAME sim_patches_apply COMMAND python3 -B planted/plant.py check
+         WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+set_tests_properties(sim_patches_apply PROPERTIES TIMEOUT 60)
 
 # No gRPC, no RocksDB, no sockets: looked up in all that the simulator is made of.
 function(etcdd_forbid_links target)

@@ -3,6 +3,7 @@
     python3 tests/sim/planted/plant.py build/release tests/sim/planted/lock-again.patch
 
 It compiles a patched copy of one source, and links it with the other objects of that build.
+`plant.py check` only tries whether the patches of all simulators apply.
 """
 
 import json
@@ -44,11 +45,31 @@ def unit_of(build: Path, source: str) -> tuple[str, list[str]]:
     sys.exit(f"{build} does not compile {source}")
 
 
-def build_simulator(build: Path, patch: Path, scratch: Path) -> Path:
+def write_patched_copy(patch: Path, scratch: Path) -> str:
+    """Returns the source's path, which is the same in the project and in `scratch`."""
     source = field(r"^\+\+\+ b/(\S+)$", patch)
     (scratch / source).parent.mkdir(parents=True)
     subprocess.run(["patch", "--fuzz=0", "--input", patch, "--output", scratch / source,
                     ROOT / source], check=True)
+    return source
+
+
+def check_patches() -> int:
+    stale = []
+    for folder in SIMULATORS:
+        for patch in sorted((ROOT / folder).glob("*.patch")):
+            try:
+                with tempfile.TemporaryDirectory() as scratch:
+                    write_patched_copy(patch, Path(scratch))
+            except subprocess.CalledProcessError:
+                stale.append(patch.relative_to(ROOT))
+    for patch in stale:
+        print(f"{patch} does not apply. To make it again, see tests/sim/planted/README.md")
+    return 1 if stale else 0
+
+
+def build_simulator(build: Path, patch: Path, scratch: Path) -> Path:
+    source = write_patched_copy(patch, scratch)
     unit, (compiler, *options) = unit_of(build, source)
     subprocess.run([compiler, f"-iquote{scratch}", *options, "-w", "-c", unit, "-o", "planted.o"],
                    cwd=scratch, check=True)
@@ -64,6 +85,8 @@ def build_simulator(build: Path, patch: Path, scratch: Path) -> Path:
 
 
 def main() -> int:
+    if sys.argv[1:] == ["check"]:
+        return check_patches()
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     build, patch = (Path(word).resolve() for word in sys.argv[1:])

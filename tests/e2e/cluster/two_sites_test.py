@@ -263,6 +263,7 @@ class TwoSitesTest(AutoCase):
         if moment and not any(self.announced[m] for m in forced):
             self.story.append("once more")
             self.force(forced, by_command, None)
+        self.repeat_if_both_gave_way(forced)
         served = self.eventually("a write after the failover", self.new_histories)
         winner = next(m for m in forced if m.name in served)
         self.read_announcement(winner)
@@ -271,6 +272,15 @@ class TwoSitesTest(AutoCase):
             winner.launch()
         self.write(winner, 3)
         return winner
+
+    def repeat_if_both_gave_way(self, forced):
+        """A member ignores its flag beside a rival that has failed over. The rival gives up if that
+        member has writes that its command has not seen. docs/sites.md says to repeat the command.
+        """
+        gave_up = [m for m in forced if "which the failover has not seen" in m.log_text()]
+        if gave_up and any(f"ignored {FORCE}" in m.log_text() for m in forced):
+            self.story.append("both give way, and the command is repeated")
+            self.force(gave_up, gave_up, None)
 
     def force(self, forced, by_command, moment):
         """Fails over on all of `forced` at once, and starts them. Kills at `moment`, if given."""

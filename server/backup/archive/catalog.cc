@@ -163,10 +163,8 @@ bool HasWritesBetween(const Timeline& parent, const Origin& origin, bool is_forc
 
 // What the beginning of `child` says about the end of its parent.
 void Relate(Timeline& parent, Timeline& child, const Origin& origin) {
-  // A forced member may have had writes that never reached the parent, also if it was moved.
-  const bool is_forced = origin.parent == parent.id && child.cause == Cause::kForced &&
-                         parent.last_seen <= origin.parent_end_time;
-  if (!is_forced && !parent.IsSupersededBy(origin)) return;
+  if (origin.parent != parent.id) return;
+  // The step counts even if the parent went on, because its uploader notices the child only later.
   // A clock that contradicts the whole parent says nothing about single entries of it.
   if (origin.reason == Origin::Reason::kClock && parent.id.began < child.id.began) {
     File& step = parent.clock_steps.emplace_back();
@@ -174,6 +172,10 @@ void Relate(Timeline& parent, Timeline& child, const Origin& origin) {
     step.end = parent.newest;
     step.stepped_to = child.id.began;
   }
+  // A forced member may have had writes that never reached the parent, also if it was moved.
+  const bool is_forced =
+      child.cause == Cause::kForced && parent.last_seen <= origin.parent_end_time;
+  if (!is_forced && !parent.IsSupersededBy(origin)) return;
   if (!is_forced && origin.reason != Origin::Reason::kGap) return;
   if (!child.spans.empty() &&
       HasWritesBetween(parent, origin, is_forced, child.spans.front().first)) {

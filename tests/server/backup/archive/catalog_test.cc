@@ -5,6 +5,7 @@
 
 #include "server/backup/archive/shipping/merger.h"
 #include "server/backup/replay/recovery_target.h"
+#include "server/backup/replay/time_target.h"
 #include "server/backup/replay/timeline_choice.h"
 #include "server/base/random.h"
 #include "tests/server/backup/archive/history.h"
@@ -161,6 +162,24 @@ TEST_F(Choice, ATimelineThatEndedInTheFutureGivesWayToItsChild) {
   second_.Record(Origin::Reason::kClock, &history_);
   EXPECT_EQ(Chosen({}), "45");
   EXPECT_EQ(Chosen(RecoveryTarget::OfTime(Second(55))), "45");
+}
+
+// The member with the wrong clock uploads until it notices the child.
+TEST_F(Choice, ATimeThatAWrongClockHasSkippedIsRefusedAlsoIfTheParentWentOn) {
+  ArchivedEntry next = history_.Entries(10, 10).front();
+  next.time = Second(99'999);
+  history_.Heartbeat(10, next.time);
+  const Origin origin = second_.Record(Origin::Reason::kClock, &history_);
+  const auto step_at = [&](int second) {
+    const Catalog catalog = CatalogOf(bucket_);
+    const Timeline* parent = catalog.Find(origin.parent.value_or(TimelineId()));
+    return replay::TimeTarget(parent, &parent->generations.front(), Second(second))
+        .StepFor(next, history_.At(9));
+  };
+  EXPECT_THAT(step_at(55), FailsWith(absl::StatusCode::kOutOfRange, "clock went back"));
+  history_.Log(11, 12);
+  EXPECT_THAT(step_at(55), FailsWith(absl::StatusCode::kOutOfRange, "clock went back"));
+  EXPECT_THAT(step_at(9), Succeeds());
 }
 
 TEST_F(Choice, TimelinesThatNameEachOtherEndTheSearch) {

@@ -65,6 +65,7 @@ class TwoSitesTest(AutoCase):
         self.draw = random.Random(seed)
         self.story = []
         self.announced = collections.defaultdict(set)  # last revisions, by member
+        self.ignored_flag_for_rival = set()
 
     def __str__(self):
         return f"seed {self.seed}: {', '.join(self.story)}"
@@ -274,13 +275,14 @@ class TwoSitesTest(AutoCase):
         return winner
 
     def repeat_if_both_gave_way(self, forced):
-        """A member ignores its flag beside a rival that has failed over. The rival gives up if that
-        member has writes that its command has not seen. docs/sites.md says to repeat the command.
-        """
+        """A ignores its flag, because B has claimed the failover. B then gives up, because A has
+        writes that B's plan has not seen. docs/sites.md says to fail over to A."""
         gave_up = [m for m in forced if "which the failover has not seen" in m.log_text()]
-        if gave_up and any(f"ignored {FORCE}" in m.log_text() for m in forced):
+        if gave_up and self.ignored_flag_for_rival:
             self.story.append("both give way, and the command is repeated")
-            self.force(gave_up, gave_up, None)
+            self.assertIn("check that another cluster serves", gave_up[0].log_text())
+            newer = list(self.ignored_flag_for_rival)
+            self.force(newer, newer, None)
 
     def force(self, forced, by_command, moment):
         """Fails over on all of `forced` at once, and starts them. Kills at `moment`, if given."""
@@ -307,6 +309,8 @@ class TwoSitesTest(AutoCase):
         for m in forced:
             self.await_start(m)
             self.read_announcement(m)
+            if re.search(f"ignored {FORCE}.*fails over too", m.log_text()):
+                self.ignored_flag_for_rival.add(m)
 
     def start_command(self, m):
         """Its output takes the place of the member's log."""

@@ -118,7 +118,15 @@ class RocksBackendTest : public ::testing::Test {
     std::sort(files.begin(), files.end());
     return files;
   }
-  // By name. RocksDB deletes unused files in the background, so one can go after the listing.
+  std::vector<std::filesystem::path> TablesOfAtLeast(uint64_t bytes) const {
+    std::vector<std::filesystem::path> tables = Files(".sst");
+    std::erase_if(tables, [bytes](const auto& file) {
+      std::error_code gone;
+      return std::filesystem::file_size(file, gone) < bytes || gone;
+    });
+    return tables;
+  }
+  // Keyed by file name. Skips files that RocksDB deletes in the background after the listing.
   std::map<std::string, struct stat> StatusOfFiles() const {
     std::map<std::string, struct stat> files;
     for (const auto& entry : std::filesystem::recursive_directory_iterator(root_)) {
@@ -346,8 +354,7 @@ TEST_F(RocksBackendTest, DeletionsThatMetTheirRecordsInMemoryDoNotStay) {
 TEST_F(RocksBackendTest, OldTablesStayWhenNewRecordsAreDeleted) {
   Put(0, 3000, 1000);
   WaitUntilCompacted();
-  std::vector<std::filesystem::path> old = Files(".sst");
-  std::erase_if(old, [](const auto& file) { return std::filesystem::file_size(file) < 500'000; });
+  std::vector<std::filesystem::path> old = TablesOfAtLeast(500'000);
   ASSERT_GE(old.size(), 3u);
   old.pop_back();  // a small table is joined with its new neighbour
   Put(4000, 4100, 1000);
@@ -363,12 +370,7 @@ TEST_F(RocksBackendTest, AFewDeletionsInOldTablesWaitWhileNewGarbageGoes) {
   WaitUntilCompacted();
   const auto large_tables = [this] {
     Open();  // deletes the files that are out of use
-    std::vector<std::filesystem::path> tables = Files(".sst");
-    std::erase_if(tables, [](const auto& file) {
-      std::error_code gone;
-      return std::filesystem::file_size(file, gone) < 2 << 20 || gone;
-    });
-    return tables;
+    return TablesOfAtLeast(2 << 20);
   };
   std::vector<std::filesystem::path> old = large_tables();
   ASSERT_GE(old.size(), 4u);
@@ -534,8 +536,7 @@ TEST_F(RocksBackendTest, ScanTellsOfADamagedFile) {
   Put(0, kRecords, 4000);
   WaitUntilCompacted();  // behind each other in a deeper level
   Open();
-  auto files = Files(".sst");
-  std::erase_if(files, [](const auto& file) { return std::filesystem::file_size(file) < 1 << 19; });
+  const auto files = TablesOfAtLeast(1 << 19);
   ASSERT_GT(files.size(), 2u);
   // They were written in the order of their keys.
   Damage(files[files.size() / 2], 100);

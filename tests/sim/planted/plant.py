@@ -3,7 +3,7 @@
     python3 tests/sim/planted/plant.py build/release tests/sim/planted/lock-again.patch
 
 It compiles a patched copy of one source, and links it with the other objects of that build.
-`plant.py check` only tries whether the patches of all simulators apply.
+`plant.py check` only checks that the patches of all simulators apply.
 """
 
 import json
@@ -49,20 +49,22 @@ def write_patched_copy(patch: Path, scratch: Path) -> str:
     """Returns the source's path, which is the same in the project and in `scratch`."""
     source = field(r"^\+\+\+ b/(\S+)$", patch)
     (scratch / source).parent.mkdir(parents=True)
-    subprocess.run(["patch", "--fuzz=0", "--input", patch, "--output", scratch / source,
-                    ROOT / source], check=True)
+    subprocess.run(["patch", "--batch", "--forward", "--fuzz=0", "--input", patch,
+                    "--output", scratch / source, ROOT / source], check=True)
     return source
 
 
 def check_patches() -> int:
+    patches = sorted(ROOT.glob("tests/sim/**/planted/*.patch"))
+    if not patches:
+        sys.exit("tests/sim has no patch in a folder named planted")
     stale = []
-    for folder in SIMULATORS:
-        for patch in sorted((ROOT / folder).glob("*.patch")):
-            try:
-                with tempfile.TemporaryDirectory() as scratch:
-                    write_patched_copy(patch, Path(scratch))
-            except subprocess.CalledProcessError:
-                stale.append(patch.relative_to(ROOT))
+    for patch in patches:
+        try:
+            with tempfile.TemporaryDirectory() as scratch:
+                write_patched_copy(patch, Path(scratch))
+        except subprocess.CalledProcessError:
+            stale.append(patch.relative_to(ROOT))
     for patch in stale:
         print(f"{patch} does not apply. To make it again, see tests/sim/planted/README.md")
     return 1 if stale else 0

@@ -118,8 +118,8 @@ StartStep ContinueFailover(const Config& config, const StartFacts& facts) {
     const Setup setup = SetupOf(config, facts.directory.failover->member_id);
     return {kWait, absl::FailedPreconditionError(absl::StrCat(
                        "it has given up its failover, because another member was first or a quorum "
-                       "runs, or the archive has newer writes. A member with newer writes has the "
-                       "same effect, so check that another cluster serves. To join that cluster, ",
+                       "runs, or the archive has newer writes. Newer writes on another member are "
+                       "a cause too, so check that another cluster serves. To join that cluster, ",
                        Advice(Remedy::kJoinAgain, setup), ". If no other cluster is to go on, see ",
                        kPageOnRefusedFailover))};
   }

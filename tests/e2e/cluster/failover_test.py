@@ -231,6 +231,21 @@ class CommandTest(FailoverCase):
         self.fail_over(second)
         self.assert_serves_alone(second.launch(), had + BUMP)
 
+    def test_a_member_that_gives_up_for_newer_writes_leads_to_their_holder(self):
+        voter, behind, newer = members = self.found(self.site(2))
+        self.write(*members)
+        behind.kill()
+        had = self.write(voter, newer)
+        kill(voter, newer)
+        self.fail_over(behind)
+        self.await_page(newer.launch(), newer.peer_url + "/members", 200, voter.name)
+        self.assert_waits(behind.launch(), "check that another cluster serves")
+        behind.kill()
+        self.assertIn(f"most writes: {newer.name}", self.fail_over(behind, "--dry-run"))
+        newer.kill()
+        self.fail_over(newer)
+        self.assert_serves_alone(newer.launch(), had + BUMP)
+
     def test_a_member_that_is_paused_in_its_last_question_asks_again(self):
         voter, paused, other = members = self.found(self.site(2))
         had = self.write(*members)

@@ -279,7 +279,7 @@ class TwoSitesTest(AutoCase):
         writes that B's plan has not seen. docs/sites.md says to fail over to A."""
         gave_up = [m for m in forced if "which the failover has not seen" in m.log_text()]
         if gave_up and self.ignored_flag_for_rival:
-            self.story.append("both give way, and the command is repeated")
+            self.story.append("both give way, and the newer one fails over")
             self.assertIn("check that another cluster serves", gave_up[0].log_text())
             newer = list(self.ignored_flag_for_rival)
             self.force(newer, newer, None)

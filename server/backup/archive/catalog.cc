@@ -164,8 +164,8 @@ bool HasWritesBetween(const Timeline& parent, const Origin& origin, bool is_forc
 // What the beginning of `child` says about the end of its parent.
 void Relate(Timeline& parent, Timeline& child, const Origin& origin) {
   if (origin.parent != parent.id) return;
-  // The step counts even if the parent went on, because its uploader notices the child only later.
-  // A clock that contradicts the whole parent says nothing about single entries of it.
+  // The parent's uploader notices the child only later, so a parent that went on has the clock step
+  // too. But a clock that contradicts the whole parent says nothing about single entries of it.
   if (origin.reason == Origin::Reason::kClock && parent.id.began < child.id.began) {
     File& step = parent.clock_steps.emplace_back();
     step.kind = FileKind::kClockStep;

@@ -166,20 +166,23 @@ TEST_F(Choice, ATimelineThatEndedInTheFutureGivesWayToItsChild) {
 
 // The member with the wrong clock uploads until it notices the child.
 TEST_F(Choice, ATimeThatAWrongClockHasSkippedIsRefusedAlsoIfTheParentWentOn) {
-  ArchivedEntry next = history_.Entries(10, 10).front();
-  next.time = Second(99'999);
-  history_.Heartbeat(10, next.time);
+  ArchivedEntry ahead = history_.Entries(10, 10).front();
+  ahead.time = Second(99'999);
+  history_.Heartbeat(10, ahead.time);
   const Origin origin = second_.Record(Origin::Reason::kClock, &history_);
-  const auto step_at = [&](int second) {
+  const auto step_at = [&](absl::Time time, const ArchivedEntry& next) {
     const Catalog catalog = CatalogOf(bucket_);
     const Timeline* parent = catalog.Find(origin.parent.value_or(TimelineId()));
-    return replay::TimeTarget(parent, &parent->generations.front(), Second(second))
-        .StepFor(next, history_.At(9));
+    return replay::TimeTarget(parent, &parent->generations.front(), time)
+        .StepFor(next, history_.At(next.entry.index - 1));
   };
-  EXPECT_THAT(step_at(55), FailsWith(absl::StatusCode::kOutOfRange, "clock went back"));
+  EXPECT_THAT(step_at(Second(55), ahead),
+              FailsWith(absl::StatusCode::kOutOfRange, "clock went back"));
   history_.Log(11, 12);
-  EXPECT_THAT(step_at(55), FailsWith(absl::StatusCode::kOutOfRange, "clock went back"));
-  EXPECT_THAT(step_at(9), Succeeds());
+  EXPECT_THAT(step_at(Second(55), ahead),
+              FailsWith(absl::StatusCode::kOutOfRange, "clock went back"));
+  EXPECT_THAT(step_at(Second(8) + absl::Milliseconds(500), history_.Entries(9, 9).front()),
+              Succeeds());
 }
 
 TEST_F(Choice, TimelinesThatNameEachOtherEndTheSearch) {

@@ -35,6 +35,8 @@ FATES = ("intact", "empty", "rolled-back", "restored", "forced")
 FIRST, LAST = b"first", b"last"
 # How long a member gets to serve, or to notice its peers. A member that does neither gives no sign.
 REACTION_SECONDS = 4
+# The deadline of a call that must succeed. All lanes start at once, which can overload the machine.
+PATIENT_SECONDS = 10
 
 Case = collections.namedtuple("Case", "setup boots")  # boots: (machine, fate), in their order
 options = argparse.Namespace(only="", lanes=24)
@@ -79,15 +81,15 @@ def copy(source, target):
     subprocess.run(["cp", "-a", "--sparse=always", source, target], check=True)
 
 
-def call(of, request, seconds=1):
+def call(of, request, seconds=PATIENT_SECONDS):
     """Returns the reply, or None. A new connection does not wait for a backoff."""
     with contextlib.suppress(grpc.RpcError), api.Client(of.endpoint, seconds) as client:
         return request(client)
     return None
 
 
-def put(of, key):
-    return of.alive() and call(of, lambda client: client.put(key, b""))
+def put(of, key, seconds=PATIENT_SECONDS):
+    return of.alive() and call(of, lambda client: client.put(key, b""), seconds)
 
 
 def has_cluster_version(of):
@@ -138,7 +140,7 @@ class Machines:
                 self.must("cluster version", lambda: has_cluster_version(first))
                 request = api.message("MemberAddRequest")(peerURLs=[m.peer_url])
                 self.must("member add", lambda: call(
-                    first, lambda client: client.MemberAdd(request, timeout=10)))
+                    first, lambda client: client.MemberAdd(request, timeout=PATIENT_SECONDS)))
             self.must("write", lambda m=m: put(m if m.alive() else m.launch(), FIRST))
 
     def live_past(self):
@@ -193,7 +195,7 @@ class Machines:
                     m.launch()
             time.sleep(seconds)
             self.write_to_each(booted, acknowledged, seconds / 2)
-            outcome = self.judge(fates, acknowledged)
+            outcome = self.judge(fates, acknowledged, seconds / 2)
             if outcome[0] == Outcome.NO_SERVICE and needs_empty_voter(case):
                 return self.force_survivor(fates)
             return outcome
@@ -208,7 +210,7 @@ class Machines:
         survivor.launch()
         survivor.args = flags
         self.must("write after --force-new-cluster", lambda: put(survivor, b"forced"))
-        outcome, reason = self.judge(fates, {})
+        outcome, reason = self.judge(fates, {}, PATIENT_SECONDS)
         if outcome != Outcome.SERVES:
             return outcome, "after --force-new-cluster, " + reason
         return Outcome.AWAITS_OPERATOR, f"{survivor.name} serves after --force-new-cluster"
@@ -220,17 +222,18 @@ class Machines:
         def write():
             for m in [m for m in booted if m in waiting]:
                 key = f"{m.name} at {time.monotonic()}".encode()
-                if put(m, key):
+                if put(m, key, max(1, seconds / 4)):
                     acknowledged.setdefault(m, key)
                     waiting.remove(m)
             return not any(m.alive() for m in waiting)
         wait_for(write, seconds)
 
-    def judge(self, fates, acknowledged):
+    def judge(self, fates, acknowledged, seconds):
         """Returns the outcome and its reason."""
         stores = {}
         for m in self.members:
-            reply = m.alive() and call(m, lambda client: client.get(b"\0", range_end=b"\0"), 2)
+            reply = m.alive() and call(m, lambda client: client.get(b"\0", range_end=b"\0"),
+                                       seconds)
             if reply:
                 stores[m] = {pair.key: pair.mod_revision for pair in reply.kvs}
         had = set(fates.values())
@@ -282,22 +285,23 @@ class IncidentsBesideEtcdTest(unittest.TestCase):
         cases = [case for case in all_cases() if options.only in text_of(case)]
         self.assertTrue(cases)
         results = {"etcd": {}, "etcdd": {}}
-        worse = cases
-        # A busy machine may have kept a member from reacting, so a worse case is played again.
+        to_play = cases
+        # A busy machine may have kept a member from reacting, so such cases are played again.
         for seconds in (REACTION_SECONDS, 4 * REACTION_SECONDS):
             for name, outcomes in results.items():
-                outcomes.update(self.play_all(name, worse, seconds))
+                outcomes.update(self.play_all(name, to_play, seconds))
             worse = [case for case in cases
                      if is_worse(results["etcdd"][case][0], results["etcd"][case][0])]
+            # On a machine that is too busy nothing serves, and the comparison would pass.
+            starved = [case for case in cases if results["etcd"][case][0] == Outcome.NO_SERVICE
+                       and {fate for _, fate in case.boots} in ({"intact"}, {"rolled-back"})]
+            to_play = worse + starved
         print(f"\n{len(cases)} cases")
         counts = collections.Counter(
             (results["etcd"][case][0], results["etcdd"][case][0]) for case in cases)
         for (theirs, ours), count in sorted(counts.items()):
             print(f"{count:4} etcd: {theirs.name}, etcdd: {ours.name}")
-        # On a machine that is too busy nothing serves, and the comparison would pass.
-        for case in cases:
-            if {fate for _, fate in case.boots} in ({"intact"}, {"rolled-back"}):
-                self.assertNotEqual(results["etcd"][case][0], Outcome.NO_SERVICE, text_of(case))
+        self.assertEqual([text_of(case) for case in starved], [], "etcd does not serve")
         if worse:
             self.fail("etcdd is worse:" + "".join(
                 f"\n{text_of(case)} - etcd: {results['etcd'][case][1]}; "

@@ -1,14 +1,18 @@
 #!/bin/bash
-# build_released.sh COMMIT [PROGRAM]: prints the path of a program that was released at this commit.
-# PROGRAM is etcdd, the default, or etcddutl.
+# build_released.sh [PROGRAM]: prints the path of a program of the previous release, which is the
+# last COMMIT in testdata/released_commits.txt. PROGRAM is etcdd, the default, or etcddutl.
 # The program is unpacked from ETCDD_RELEASED/COMMIT/PROGRAM.xz if that exists and runs here;
-# ETCDD_RELEASED is shared/released beside the checkout by default. Otherwise it is built from git's
-# history, which takes some minutes, once.
+# ETCDD_RELEASED is shared/released beside the checkout by default. Otherwise both programs are
+# built from git's history, which takes some minutes, once.
 set -euo pipefail
 
-commit=${1:?the commit of a release, such as 6f185a9}
-program=${2:-etcdd}
+program=${1:-etcdd}
+if [[ $# -gt 1 || ! $program =~ ^(etcdd|etcddutl)$ ]]; then
+  echo "usage: build_released.sh [etcdd|etcddutl]" >&2
+  exit 2
+fi
 root=$(cd "$(dirname "$0")/../.." && pwd)
+commit=$(tail -n 1 "$root/tests/e2e/testdata/released_commits.txt")
 packed=${ETCDD_RELEASED:-$root/../shared/released}/$commit/$program.xz
 folder=$root/build/etcdd-$commit
 mkdir -p "$folder"
@@ -27,19 +31,19 @@ build() {
     echo "build_released.sh: this clone lacks $commit; run 'git fetch --unshallow'" >&2
     exit 1
   fi
-  rm -rf "$folder/source"
-  mkdir "$folder/source"
-  git -C "$root" archive "$commit" | tar -x -C "$folder/source"
-  # Releases after 1.1.0 download their libraries.
-  [ ! -f "$folder/source/packaging/libraries.py" ] || make -C "$folder/source" deps >&2
-  # A newer compiler warns of more than that release knew.
-  (cd "$folder/source" && cmake --preset release -DCMAKE_CXX_FLAGS=-w &&
-    cmake --build --preset release --target etcdd "$program" -j "$("$root/packaging/jobs.sh")") >&2
-  # The tool shares most sources with the server, so its build keeps the server too.
-  for name in etcdd "$program"; do
-    [ -x "$folder/$name" ] || mv "$folder/source/build/release/cmd/$name/$name" "$folder/$name"
+  local source=$folder/source
+  rm -rf "$source"
+  mkdir -p "$source/build"
+  git -C "$root" archive "$commit" | tar -x -C "$source"
+  # With these, `make deps` downloads only if that release lists other libraries.
+  [ ! -d "$root/build/libraries" ] || cp -a "$root/build/libraries" "$source/build"
+  make -C "$source" deps >&2
+  (cd "$source" && cmake --preset release -DBUILD_TESTING=OFF &&
+    cmake --build --preset release --target etcdd etcddutl -j "$("$root/packaging/jobs.sh")") >&2
+  for name in etcdd etcddutl; do
+    [ -x "$folder/$name" ] || mv "$source/build/release/cmd/$name/$name" "$folder/$name"
   done
-  rm -rf "$folder/source"
+  rm -rf "$source"
 }
 
 if [ ! -x "$folder/$program" ]; then

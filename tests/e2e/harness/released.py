@@ -1,4 +1,4 @@
-"""The released versions of etcdd: their programs, and what they stored."""
+"""The programs of the previous release of etcdd, and what all releases have stored."""
 
 import functools
 import pathlib
@@ -7,16 +7,14 @@ import subprocess
 _E2E = pathlib.Path(__file__).resolve().parents[1]
 # The oldest comes first. `make new-release` appends to the file.
 COMMITS = tuple((_E2E / "testdata/released_commits.txt").read_text("utf-8").split())
-
-
-def since(commit):
-    """Returns this release and all later ones."""
-    return COMMITS[COMMITS.index(commit):]
+# It may have the same version number as the sources.
+PREVIOUS = COMMITS[-1]
 
 
 @functools.cache
-def program(commit, name="etcdd"):
-    return subprocess.run([_E2E / "build_released.sh", commit, name], stdout=subprocess.PIPE,
+def program(name="etcdd"):
+    """The path of the previous release's etcdd or etcddutl."""
+    return subprocess.run([_E2E / "build_released.sh", name], stdout=subprocess.PIPE,
                           text=True, check=True).stdout.strip()
 
 

@@ -14,6 +14,7 @@ import grpc
 
 import api
 import member
+import seeds
 from case import MemberTest
 from http2_frames import EMPTY_SETTINGS, PREFACE, WIDE_CONNECTION, frame, grpc_request
 
@@ -81,7 +82,7 @@ class HostileClientTest(MemberTest):
 
     def test_damaged_requests(self):
         """A sound session with some bytes changed, lost or doubled."""
-        seed = random.SystemRandom().randrange(1 << 32)
+        seed = seeds.choose()
         rng = random.Random(seed)
         sound = put_session(b"session", b"v" * 50)
         self.send(sound)

@@ -6,6 +6,7 @@ import sys
 import case
 import chaos
 import evidence
+import seeds
 
 SLOW = "--slow" in sys.argv
 # Short, so that elections cost little; long enough for a busy machine.
@@ -19,7 +20,7 @@ EXPECTED = {"rejecting promote learner: learner is not ready"}
 class ChaosCase(case.ProcessesTest):
     def chaos(self, size, *args, seed=None, **options):
         """A cluster and its load. The seed is that of the load and of the test's own choices."""
-        self.seed = random.SystemRandom().randrange(1 << 20) if seed is None else seed
+        self.seed = seeds.choose() if seed is None else seed
         self.rng = random.Random(self.seed)
         cluster = self.started(size, *TICKS, *args, **options)
         load = chaos.Load(cluster.members, self.seed)

@@ -14,6 +14,7 @@ import unittest
 import fill
 import member
 import memory_group
+import seeds
 from case import ProcessesTest
 from process_memory import MIB, anonymous_bytes
 
@@ -107,7 +108,7 @@ class FillTest(GroupTest):
         self.assert_serves()
 
     def test_a_random_mix(self):
-        seed = random.randrange(1 << 20)
+        seed = seeds.choose()
         print("seed", seed, file=sys.stderr)
         chance = random.Random(seed)
         steps = [lambda: self.filler.keys(chance.choice([20, 60, 500]), chance.choice([0, 2000])),

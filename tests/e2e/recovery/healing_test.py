@@ -17,6 +17,7 @@ import grpc
 import api
 import case
 import damaged_files
+import seeds
 import wal_file
 from checked_writer import CheckedWriter
 from http_pages import fetch
@@ -46,7 +47,7 @@ class HealingTest(case.ProcessesTest):
     seed = None
 
     def setUp(self):
-        self.seed = self.seed or random.SystemRandom().randrange(1 << 20)
+        self.seed = self.seed or seeds.choose()
         self.rng = random.Random(self.seed)
         self.outcomes = collections.Counter()
         self.parts = []  # to be damaged next

@@ -19,6 +19,7 @@ import grpc
 import api
 import logins
 import s3_mock
+import seeds
 from archive_case import ArchiveTest
 from archived import await_archived, uploaded_by, verified_by
 from backup_case import KEYS
@@ -140,7 +141,7 @@ if __name__ == "__main__":
     parser.add_argument("--kills", type=int, default=4)
     parser.add_argument("--revisions", type=int, default=8)
     parser.add_argument("--lost-seconds", type=float, help="the most; for a quiet machine")
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     _, rest = parser.parse_known_args(namespace=ARGS)
     print("seed", ARGS.seed, flush=True)
     unittest.main(argv=sys.argv[:1] + rest)

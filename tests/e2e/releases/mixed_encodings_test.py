@@ -16,12 +16,13 @@ import evidence
 import logins
 import member
 import mixed_case
+import seeds
 from chaos_case import STEADY_TICKS
 from encodings_of import STYLES, Encoder
 from etcdctl import etcd_version
 from mixed_case import MixedCase, kind_of
 
-_SEED = mixed_case.option("--seed", random.SystemRandom().randrange(1 << 20))
+_SEED = mixed_case.option("--seed", seeds.choose())
 _ROUNDS = mixed_case.option("--rounds", 6)
 _FLAGS = ("--bcrypt-cost", "4", "--unsafe-no-fsync", "--strict-reconfig-check=false")
 _KEYS = [b"k%d" % i for i in range(8)]

@@ -23,6 +23,7 @@ import masks
 import member
 import mixed_case
 import mixed_requests
+import seeds
 import wire
 from chaos_case import TICKS
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
@@ -30,7 +31,7 @@ from mixed_requests import NOBODY, ROOT, Request
 from wire import rpc
 
 _SECONDS = mixed_case.option("--seconds", 20)
-_SEED = mixed_case.option("--seed", random.SystemRandom().randrange(1 << 20))
+_SEED = mixed_case.option("--seed", seeds.choose())
 _PAUSE_MS = mixed_case.option("--pause-ms", 0)
 _TRACE = "--trace" in sys.argv
 # Passwords are hashed often here, no token may end by itself, and nobody is killed.

@@ -21,11 +21,12 @@ import logins
 import member
 import mixed_case
 import mixed_soak
+import seeds
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
 
 _SECONDS = mixed_case.option("--seconds", 10)
 _RATE = mixed_case.option("--rate", 100)
-_SEED = mixed_case.option("--seed", random.SystemRandom().randrange(1 << 20))
+_SEED = mixed_case.option("--seed", seeds.choose())
 _ROUND_SECONDS = min(30, _SECONDS / 3)
 _FLAGS = ("--bcrypt-cost", "4", "--unsafe-no-fsync")
 

@@ -18,6 +18,7 @@ import accounts
 import api
 import case
 import polling
+import seeds
 from chaos_case import STEADY_TICKS
 from failpoints import Failpoints
 
@@ -156,7 +157,7 @@ class CrashTest(case.ProcessesTest):
     """What is written while members crash."""
 
     def setUp(self):
-        seed = random.SystemRandom().randrange(1 << 32)
+        seed = seeds.choose()
         self.rng = random.Random(seed)
         self.slots = accounts.new_slots(self.rng)
         self.history = accounts.History()

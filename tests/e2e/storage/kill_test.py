@@ -15,6 +15,7 @@ import time
 
 import api
 import member
+import seeds
 from accounts import History, Load, check_hash, check_round, new_slots
 from http_pages import fetch
 
@@ -57,7 +58,7 @@ def value_bytes_in_memory(victim):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--rounds", type=int, default=100)
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     args = parser.parse_args()
     print(f"seed {args.seed}, {args.rounds} rounds", flush=True)
     rng = random.Random(args.seed)

@@ -11,13 +11,14 @@ import grpc
 
 import api
 import polling
+import seeds
 from case import MemberTest
 
 
 class RestartTest(MemberTest):
 
     def setUp(self):
-        seed = random.SystemRandom().randrange(1 << 32)
+        seed = seeds.choose()
         self.rng = random.Random(seed)
         self.addCleanup(lambda: print(f"{self.id()}: seed {seed}") if self.failed() else None)
 

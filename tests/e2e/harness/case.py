@@ -73,8 +73,12 @@ class ClusterTest(MemberTest):
             and m.messages().count("saved snapshot") >= wanted))
 
     def same_hashes(self, members):
+        """Waits only for members that lag. Different hashes of the same revisions fail at once."""
         def same():
             replies = [self.clients[m].hash_kv() for m in members]
+            if len({(r.hash_revision, r.compact_revision) for r in replies}) == 1 \
+                    and replies[0].hash_revision:  # etcd before 3.6 may not tell it
+                self.assertEqual(len({r.hash for r in replies}), 1, replies)
             return len({(r.hash, r.hash_revision) for r in replies}) == 1
         self.until("equal hashes", same)
 

@@ -99,9 +99,12 @@ class HealingTest(case.ProcessesTest):
         """All members hold the same as of a revision that all have."""
         revision = self.until("a revision", lambda: self.clients[self.rng.choice(
             self.cluster_.members)].get(b"n").header.revision)
-        self.until("equal hashes", lambda: len({
-            (reply.hash, reply.compact_revision) for reply in (
-                self.clients[m].hash_kv(revision) for m in self.cluster_.members)}) == 1)
+
+        def comparable():
+            replies = [self.clients[m].hash_kv(revision) for m in self.cluster_.members]
+            return len({reply.compact_revision for reply in replies}) == 1 and replies
+        replies = self.until("hashes after the same compaction", comparable)
+        self.assertEqual(len({reply.hash for reply in replies}), 1, replies)
 
     def outcome(self, m):
         """What the member did about it, from its log."""

@@ -85,7 +85,8 @@ class RestoreScriptsTest(mixed_case.MixedCase, BackupTest):
                  cluster.token, "--initial-advertise-peer-urls", m.peer_url)
         self.clients = {m: self.client(m) for m in cluster.start().members}
         back = self.add(cluster, mixed_case.kind_of("3.6.17"), mixed_case.ETCD_FLAGS)
-        self.assertEqual(self.until("a read", lambda: self.clients[back].value(b"k")), b"saved")
+        reply = self.until("a read", lambda: self.clients[back].get(b"k"))
+        self.assertEqual([pair.value for pair in reply.kvs], [b"saved"])
         self.assertEqual(self.version_of(m), "3.6.0")
 
 

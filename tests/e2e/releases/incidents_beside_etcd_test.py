@@ -2,7 +2,7 @@
 
 Three members stop, each disk meets a fate, and the machines boot in turn while clients write.
 etcdd must end no worse than etcd, except that it may wait for an operator if `needs_empty_voter`.
-`--only TEXT` runs the cases whose text contains TEXT.
+`--only TEXT` runs the cases whose text contains TEXT. `--part 2/3` runs the second third.
 """
 
 import argparse
@@ -39,7 +39,7 @@ REACTION_SECONDS = 4
 PATIENT_SECONDS = 10
 
 Case = collections.namedtuple("Case", "setup boots")  # boots: (machine, fate), in their order
-options = argparse.Namespace(only="", lanes=24)
+options = argparse.Namespace(only="", part="1/1", lanes=24)
 
 
 class Outcome(enum.IntEnum):
@@ -283,13 +283,19 @@ class IncidentsBesideEtcdTest(unittest.TestCase):
 
     def test_etcdd_is_worse_in_none(self):
         cases = [case for case in all_cases() if options.only in text_of(case)]
+        part, parts = map(int, options.part.split("/"))
+        self.assertIn(part, range(1, parts + 1))
+        cases = cases[part - 1::parts]
         self.assertTrue(cases)
         results = {"etcd": {}, "etcdd": {}}
         to_play = cases
         # A busy machine may have kept a member from reacting, so such cases are played again.
         for seconds in (REACTION_SECONDS, 4 * REACTION_SECONDS):
-            for name, outcomes in results.items():
-                outcomes.update(self.play_all(name, to_play, seconds))
+            results["etcd"].update(self.play_all("etcd", to_play, seconds))
+            # No second result replaces wrong data of etcdd.
+            wrong = {case for case, (outcome, _) in results["etcdd"].items()
+                     if outcome == Outcome.WRONG_DATA}
+            results["etcdd"].update(self.play_all("etcdd", set(to_play) - wrong, seconds))
             worse = [case for case in cases
                      if is_worse(results["etcdd"][case][0], results["etcd"][case][0])]
             # On a machine that is too busy nothing serves, and the comparison would pass.
@@ -311,5 +317,6 @@ class IncidentsBesideEtcdTest(unittest.TestCase):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(add_help=False)
     parser.add_argument("--only")
+    parser.add_argument("--part")
     parser.add_argument("--lanes", type=int, help="how many cases run side by side")
     unittest.main(argv=sys.argv[:1] + parser.parse_known_args(namespace=options)[1])

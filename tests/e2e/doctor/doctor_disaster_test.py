@@ -16,6 +16,7 @@ import unittest
 
 import accidents
 import remedies
+import seeds
 from doctor_case import SideBySide, utl
 from installation import Installation
 
@@ -126,13 +127,13 @@ class DisasterTest(Installation):
 
 
 def load_tests(*_):
-    seeds = range(options.first, options.first + options.seeds)
-    return SideBySide([unittest.TestSuite(map(DisasterTest, seeds))], options.jobs)
+    played = range(options.first, options.first + options.seeds)
+    return SideBySide([unittest.TestSuite(map(DisasterTest, played))], options.jobs)
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--first", type=int, default=0)
+    parser.add_argument("--first", type=int, default=seeds.choose() - 1)
     parser.add_argument("--seeds", type=int, default=5)
     parser.add_argument("--jobs", type=int, default=5, help="seeds that run side by side")
     options, rest = parser.parse_known_args()

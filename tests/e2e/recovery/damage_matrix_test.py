@@ -25,6 +25,7 @@ import grpc
 import api
 import damaged_files
 import member
+import seeds
 from backup_case import utl_json
 from case import MemberTest
 
@@ -230,7 +231,7 @@ def run(scratch, places, seed, at_once):
 class DamageMatrixTest(MemberTest):
 
     def test_damage_is_told_or_does_no_harm(self):
-        outcomes = list(run(self.member().scratch, PLACES, seed=1, at_once=AT_ONCE))
+        outcomes = list(run(self.member().scratch, PLACES, seeds.choose(), AT_ONCE))
         self.assertEqual([str(each) for each in outcomes if each.problems], [])
         self.assertTrue({"served", "refused"} <= {each.word for each in outcomes})
 
@@ -238,7 +239,7 @@ class DamageMatrixTest(MemberTest):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--places", type=int)
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     parser.add_argument("--at-once", type=int, default=AT_ONCE)
     parser.add_argument("--minutes", type=float, default=10_000)
     args, _ = parser.parse_known_args()

@@ -82,7 +82,8 @@ class ShippingChaosTest(ArchiveTest):
         await_archived(verified_by(self.leader_of(cluster)), 1)
         faults = [s3_mock.DROP, s3_mock.LOSE_ANSWER, s3_mock.CUT, s3_mock.error(403, "Denied"),
                   s3_mock.error(503, "SlowDown")]
-        store.choose = lambda request: random.choice(faults) if random.random() < 0.1 else None
+        dice = random.Random(ARGS.seed)
+        store.choose = lambda request: dice.choice(faults) if dice.random() < 0.1 else None
         writer = self.write_through(self.clients.values(), per_second=30)
         hashes = {}
         for _ in range(ARGS.kills):

@@ -14,12 +14,13 @@ import time
 import unittest
 
 import member
+import seeds
 from ageing import MIB, AgeingCase, Load, database_files
 from slow_device import Speed
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--seeds", type=int, default=1)
-parser.add_argument("--first-seed", type=int, default=1)
+parser.add_argument("--first-seed", type=int, default=seeds.choose())
 parser.add_argument("--minutes", type=float, default=0, help="of each seed, at least")
 parser.add_argument("--pause", type=float, default=0, help="seconds between two events")
 parser.add_argument("--quota-mib", type=int, default=32)

@@ -28,6 +28,7 @@ import api
 import case
 import faulty_disk
 import member
+import seeds
 from doctor_case import utl
 from faulty_disk import Fault, FaultyDisk
 
@@ -284,7 +285,7 @@ class DiskFaultsTest(case.ProcessesTest):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--faults", type=int, default=30)
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--seed", type=int, default=seeds.choose())
     parser.add_argument("--only", default="")
     DiskFaultsTest.options, rest = parser.parse_known_args()
     unittest.main(argv=[sys.argv[0], *rest])

@@ -23,12 +23,13 @@ import grpc
 
 import api
 import loop_disk
+import seeds
 from case import ProcessesTest
 from doctor_case import utl
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--rounds", type=int, default=10, help="of each case")
-parser.add_argument("--seed", type=int, default=1)
+parser.add_argument("--seed", type=int, default=seeds.choose())
 OPTIONS, sys.argv[1:] = parser.parse_known_args()
 
 # With little memory, a small database stores its index too.

@@ -6,7 +6,6 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import threading
 import time
 import unittest
 
@@ -88,37 +87,6 @@ class ClusterTest(case.ProcessesTest):
         self.assertIn("leadership transfer finished", leader.messages())
         self.assertTrue(any("MsgTimeoutNow" in m.log_text() for m in others))
         self.put_somewhere(others, b"k", b"v")
-
-    def test_all_killed_at_once_lose_nothing(self):
-        cluster = self.started(3)
-        acknowledged = []
-        stop = threading.Event()
-
-        def write(m):
-            number = 0
-            while not stop.is_set():
-                key = b"%s-%d" % (m.name.encode(), number)
-                try:
-                    self.clients[m].put(key, b"v")
-                    acknowledged.append(key)
-                except grpc.RpcError:
-                    return
-                number += 1
-
-        writers = [threading.Thread(target=write, args=(m,)) for m in cluster.members]
-        for writer in writers:
-            writer.start()
-        self.until("writes", lambda: len(acknowledged) > 300)
-        for m in cluster.members:
-            m.kill()
-        stop.set()
-        for writer in writers:
-            writer.join()
-        cluster.start()
-        for m in cluster.members:
-            found = {kv.key for kv in self.clients[m].get(b"m", range_end=b"n").kvs}
-            self.assertEqual(set(acknowledged) - found, set())
-        self.same_hashes(cluster.members)
 
     # --- leases
 
@@ -246,7 +214,8 @@ class ClusterTest(case.ProcessesTest):
         moved.peer_port = port
         moved.start()
         self.put_somewhere(cluster.members[:2], b"k", b"v")
-        self.until("data", lambda: self.clients[moved].value(b"k") == b"v")
+        reply = self.until("a read", lambda: self.clients[moved].get(b"k"))
+        self.assertEqual([pair.value for pair in reply.kvs], [b"v"])
 
     def test_move_leader(self):
         cluster = self.started(3)

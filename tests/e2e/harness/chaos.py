@@ -86,7 +86,7 @@ class _Client(_Wanderer):
         client = self.connect()
         op.begin = time.monotonic()
         try:
-            reply = send(client, op).result()
+            reply = _send(client, op).result()
         except grpc.RpcError as error:
             if error.code() not in _OPEN_CODES:
                 raise
@@ -94,7 +94,7 @@ class _Client(_Wanderer):
                 self.ops.append(op)
             self.wander()
             return
-        settle_reply(op, reply, time.monotonic())
+        _settle_reply(op, reply, time.monotonic())
         self.ops.append(op)
         if op.writes:
             self.acknowledged += 1
@@ -103,7 +103,7 @@ class _Client(_Wanderer):
             self.known[op.key] = op.found[1] if op.found else 0
 
 
-def send(client, op, timeout=_REQUEST_SECONDS):
+def _send(client, op, timeout=_REQUEST_SECONDS):
     """Begins the request of an operation; returns its future."""
     if op.kind == "get":
         return client.Range.future(api.RangeRequest(key=op.key), timeout=timeout)
@@ -117,7 +117,7 @@ def send(client, op, timeout=_REQUEST_SECONDS):
         failure=[api.RequestOp(request_range={"key": op.key})]), timeout=timeout)
 
 
-def settle_reply(op, reply, end):
+def _settle_reply(op, reply, end):
     """Writes a reply into its operation."""
     op.end, op.revision = end, reply.header.revision
     kvs = ()
@@ -173,7 +173,6 @@ class Load:
         self.failures = []
         self.clients = [_Client(i, self.members, self.failures, seed) for i in range(clients)]
         self.watchers = [_Watcher(i, self.members, self.failures) for i in range(len(members))]
-        self.extra = []   # operations of the test itself
 
     def __enter__(self):
         for wanderer in self.clients + self.watchers:
@@ -224,7 +223,7 @@ class Load:
             raise self.failures[0]
 
     def ops(self):
-        return [op for client in self.clients for op in client.ops] + self.extra
+        return [op for client in self.clients for op in client.ops]
 
     def wait_for_watchers(self, revision, seconds=member.PATIENCE_SECONDS):
         self._until(lambda: f"watchers at {revision}: {[w.last for w in self.watchers]}",

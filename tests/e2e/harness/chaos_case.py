@@ -18,9 +18,9 @@ EXPECTED = {"rejecting promote learner: learner is not ready"}
 
 
 class ChaosCase(case.ProcessesTest):
-    def chaos(self, size, *args, seed=None, **options):
+    def chaos(self, size, *args, **options):
         """A cluster and its load. The seed is that of the load and of the test's own choices."""
-        self.seed = seeds.choose() if seed is None else seed
+        self.seed = seeds.choose()
         self.rng = random.Random(self.seed)
         cluster = self.started(size, *TICKS, *args, **options)
         load = chaos.Load(cluster.members, self.seed)

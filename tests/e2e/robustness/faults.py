@@ -8,6 +8,7 @@ import os
 import pathlib
 import shutil
 import signal
+import time
 
 import grpc
 
@@ -23,6 +24,7 @@ _DISK_FULL = {"the disk is full; this member goes on in its preallocated WAL",
               "this member waits for free disk space"}
 # More than a leader keeps in its log, by the flags in recorded_case.py.
 _WRITES_BEYOND_LOG = 200
+_FLAPS = 8
 
 
 class Faults(RecordedCase):
@@ -117,6 +119,15 @@ class Faults(RecordedCase):
                 return
         self.fail("the member has caught up without a snapshot")
 
+    def flap(self, role):
+        """After one full cut, links come and go around the election timeout."""
+        self.isolate(role)
+        for _ in range(_FLAPS):
+            time.sleep(self.rng.uniform(0, 0.2))
+            self.network.isolate(self.rng.randrange(len(self.members)))
+            time.sleep(self.rng.uniform(0, 0.8))
+            self.network.heal()
+
     # --- failpoints
 
     def crash_at(self, point):
@@ -210,6 +221,7 @@ class Faults(RecordedCase):
         self._change_members(other, "MemberRemove", lambda ids: old_id not in ids, ID=old_id)
         self.go_on_without(old)
         old.kill()
+        self.check_log(old)
         self.keep_wal(old)
         self.group.forget(old)
         new = self.group.joiner(port=old.port, program=self.program)

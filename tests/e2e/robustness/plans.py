@@ -10,12 +10,14 @@ TRAFFICS = ("etcd-put", "etcd-delete", "etcd-put-delete-lease", "kubernetes",
 @dataclasses.dataclass(frozen=True)
 class Kind:
     """A kind of fault. `name` is a method of faults.Faults, which gets one of the `variants`.
-    `needs` is what the members must be started with."""
+    `needs` is what the members must be started with. With `logs_errors`, members may log errors
+    and report corrupt files."""
 
     name: str
     variants: tuple[str, ...]
     needs: str = ""
     works_on_etcd: bool = True
+    logs_errors: bool = False
 
 
 _ROLES = ("leader", "follower")
@@ -40,17 +42,18 @@ KINDS = (
     Kind("cut_incoming", _ROLES, "network"),
     Kind("cut_outgoing", _ROLES, "network"),
     Kind("cut_until_snapshot", _ROLES, "network"),
+    Kind("flap", _ROLES, "network"),
     Kind("crash_at", _POINTS, "failpoints", works_on_etcd=False),
     Kind("sleep_at", _POINTS, "failpoints", works_on_etcd=False),
     Kind("crash_in_snapshot_at", _INSTALL_POINTS, "failpoints", works_on_etcd=False),
-    Kind("stall_syncs", _ROLES, "faulty disks", works_on_etcd=False),
-    Kind("stall_disk", _ROLES, "faulty disks", works_on_etcd=False),
-    Kind("fill_disk", _ROLES, "loop disks", works_on_etcd=False),
+    Kind("stall_syncs", _ROLES, "faulty disks", works_on_etcd=False, logs_errors=True),
+    Kind("stall_disk", _ROLES, "faulty disks", works_on_etcd=False, logs_errors=True),
+    Kind("fill_disk", _ROLES, "loop disks", works_on_etcd=False, logs_errors=True),
     Kind("cut_power", _ROLES, "loop disks"),
     Kind("cut_power_of_all", ("",), "loop disks"),
     Kind("replace", _ROLES),
-    Kind("repair_wal", _ROLES, works_on_etcd=False),
-    Kind("repair_database", _ROLES, works_on_etcd=False),
+    Kind("repair_wal", _ROLES, works_on_etcd=False, logs_errors=True),
+    Kind("repair_database", _ROLES, works_on_etcd=False, logs_errors=True),
     Kind("upgrade", ("leader first", "leader last"), "release", works_on_etcd=False),
 )
 # These fit any cluster, so one of them accompanies each other fault.

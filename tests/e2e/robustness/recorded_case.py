@@ -21,7 +21,6 @@ from loop_disk import LoopDisk
 
 HERE = pathlib.Path(__file__).resolve().parent
 OUTPUT = HERE.parents[2] / "build" / "robustness"
-_UPGRADED_RELEASE = "74b16e77"  # 1.4.0
 _ETCD_RELEASE = "3.7.4"
 # The checker reads the WALs from their first entry on, so the members keep all files.
 _FLAGS = (*repair_case.FLAGS, "--snapshot-count=50", "--snapshot-catchup-entries=100",
@@ -62,7 +61,7 @@ class RecordedCase(repair_case.RepairCase, proxies.ProxyTest):
 
     def begin(self, plan, parent, server="etcdd"):
         """Makes `folder` in `parent` and starts the members. Returns the traffic's endpoints."""
-        self.plan, self.program = plan, program_of(server)
+        self.plan, self.server, self.program = plan, server, program_of(server)
         self.seed, self.rng = plan.seed, random.Random(plan.seed)
         checker()
         parent.mkdir(parents=True, exist_ok=True)
@@ -85,7 +84,7 @@ class RecordedCase(repair_case.RepairCase, proxies.ProxyTest):
                 for _ in endpoints]
 
     def _places(self):
-        program = released.program(_UPGRADED_RELEASE) if self.plan.needs("release") else None
+        program = released.program() if self.plan.needs("release") else None
         places = [{"program": program or self.program} for _ in range(3)]
         if self.plan.needs("network"):
             if reason := netns.usable():
@@ -99,8 +98,16 @@ class RecordedCase(repair_case.RepairCase, proxies.ProxyTest):
                       for place, disk in zip(places, self.loop_disks)]
         return places
 
+    def check_log(self, m):
+        """A repair would hide that a crash has corrupted a file."""
+        if self.server == "etcdd" and not any(kind.logs_errors for kind, _ in self.plan.faults):
+            self.assertEqual([text for text in m.messages() if "damaged" in text], [], m.name)
+            self.assertEqual(m.errors(), [], m.name)
+
     def start(self, *members):
         for m in members:
+            if m.process:
+                self.check_log(m)  # a start begins a new one
             if m in self.faulty_disks:
                 self.faulty_disks[m].launch(None)
             else:
@@ -153,6 +160,8 @@ class RecordedCase(repair_case.RepairCase, proxies.ProxyTest):
         self.assertEqual(self._stop_traffic(), 0, "the traffic did not end in order")
         self.same_hashes(self.members)
         self._keep_history()
+        for m in self.members:
+            self.check_log(m)
 
     def _stop_traffic(self):
         recorder, self.recorder = self.recorder, None

@@ -2,8 +2,6 @@
 
 import argparse
 import collections
-import hashlib
-import pathlib
 import shutil
 import sys
 import unittest
@@ -11,50 +9,30 @@ import unittest
 import faults
 import plans
 import recorded_case
+import seeds
+
+
+def parse_seeds(text):
+    ranges = [part.partition("-") for part in text.split(",")]
+    return [seed for first, _, last in ranges for seed in range(int(first), int(last or first) + 1)]
+
 
 parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("--seeds", default="1", help="one seed, or FIRST-LAST")
+choice = parser.add_mutually_exclusive_group()
+choice.add_argument("--seeds", type=parse_seeds, help="seeds and ranges, such as 1-20,83")
+choice.add_argument("--count", type=int, default=1,
+                    help="so many consecutive seeds, from ETCDD_SEED or 1")
 parser.add_argument("--server", choices=["etcdd", "etcd"], default="etcdd")
-parser.add_argument("--resume", action="store_true",
-                    help="record each verdict, and leave out the seeds that have one")
 OPTIONS, sys.argv[1:] = parser.parse_known_args()
 
-_FIRST, _, _LAST = OPTIONS.seeds.partition("-")
-SEEDS = range(int(_FIRST), int(_LAST or _FIRST) + 1)
+SEEDS = range(seeds.choose(), seeds.choose() + OPTIONS.count)
+if OPTIONS.seeds is not None:
+    SEEDS = OPTIONS.seeds
 PLANS = [plan for plan in map(plans.draw, SEEDS)
          if OPTIONS.server == "etcdd" or all(kind.works_on_etcd for kind, _ in plan.faults)]
 # At most one of so many histories may be unproven.
 HISTORIES_PER_UNPROVEN = 40
-
-
-class Verdicts:
-    """A recorded verdict holds only for the same server, checker and plan."""
-
-    def __init__(self):
-        digest = hashlib.sha256()
-        for program in (recorded_case.program_of(OPTIONS.server), recorded_case.checker()):
-            digest.update(pathlib.Path(program).read_bytes())
-        name = f"{OPTIONS.server}-{digest.hexdigest()[:12]}"
-        self.folder = recorded_case.OUTPUT / name
-        self.folder.mkdir(parents=True, exist_ok=True)
-        self._file = self.folder / "verdicts"
-        lines = []
-        if OPTIONS.resume and self._file.exists():
-            lines = self._file.read_text().splitlines()
-        self._known = {(int(seed), plan): verdict
-                       for seed, verdict, plan in (line.split("\t") for line in lines)}
-
-    def of(self, plan):
-        return self._known.get((plan.seed, str(plan)), "not run")
-
-    def add(self, plan, verdict):
-        self._known[plan.seed, str(plan)] = verdict
-        if OPTIONS.resume:
-            with self._file.open("a") as file:
-                file.write(f"{plan.seed}\t{verdict}\t{plan}\n")
-
-
-VERDICTS = Verdicts()
+VERDICTS = {}  # by seed
 
 
 class History(faults.Faults):
@@ -73,15 +51,16 @@ class History(faults.Faults):
         try:
             found = self.make_history()
         except unittest.SkipTest:
+            VERDICTS[self.plan.seed] = "skipped"
             raise
         except KeyboardInterrupt:
             self.doCleanups()  # unittest would leave the namespaces and disks behind
             raise
         except Exception as error:
-            VERDICTS.add(self.plan, "failed")
+            VERDICTS[self.plan.seed] = "failed"
             error.add_note(f"the history is in {self.folder}")
             raise
-        VERDICTS.add(self.plan, found["verdict"])
+        VERDICTS[self.plan.seed] = found["verdict"]
         print(f"{found['verdict']}: {self}; {found['answered']} answered requests, "
               f"{found['failed']} failed ones, {found['events']} events", flush=True)
         problem = f"{found['reason']}; the history is in {self.folder}"
@@ -91,7 +70,7 @@ class History(faults.Faults):
         shutil.rmtree(self.folder)
 
     def make_history(self):
-        self.record(self.begin(self.plan, VERDICTS.folder, OPTIONS.server))
+        self.record(self.begin(self.plan, recorded_case.OUTPUT / OPTIONS.server, OPTIONS.server))
         for kind, variant in self.plan.faults:
             getattr(self, kind.name)(variant)
             self.await_recovery()
@@ -100,25 +79,25 @@ class History(faults.Faults):
 
 
 class Summary(unittest.TestCase):
-    """Covers the whole range, with the verdicts of earlier runs."""
+    """Runs after the histories."""
 
     def runTest(self):
-        seeds = collections.defaultdict(list)
+        by_verdict = collections.defaultdict(list)
         for plan in PLANS:
-            seeds[VERDICTS.of(plan)].append(plan.seed)
-        print(f"\n{OPTIONS.server}, seeds {OPTIONS.seeds}:",
-              ", ".join(f"{len(some)} {verdict}" for verdict, some in seeds.items()), flush=True)
+            by_verdict[VERDICTS.get(plan.seed, "not run")].append(plan.seed)
+        counts = ", ".join(f"{len(some)} {verdict}" for verdict, some in by_verdict.items())
+        print(f"\n{OPTIONS.server}: {counts}", flush=True)
         if left_out := len(SEEDS) - len(PLANS):
             print(f"{left_out} seeds are left out, because their faults need etcdd")
-        self.assertTrue(seeds.pop("passed", []), "no history has passed")
-        self.assertLessEqual(len(seeds.pop("unproven", [])), len(PLANS) // HISTORIES_PER_UNPROVEN,
-                             "too many histories are unproven")
-        self.assertEqual(dict(seeds), {})
+        self.assertTrue(by_verdict.pop("passed", []), "no history has passed")
+        self.assertLessEqual(len(by_verdict.pop("unproven", [])),
+                             len(PLANS) // HISTORIES_PER_UNPROVEN, "too many are unproven")
+        by_verdict.pop("skipped", [])  # the report names each, like any case that needs root
+        self.assertEqual(dict(by_verdict), {})
 
 
 def load_tests(*_):
-    return unittest.TestSuite(
-        [*(History(plan) for plan in PLANS if VERDICTS.of(plan) == "not run"), Summary()])
+    return unittest.TestSuite([*map(History, PLANS), Summary()])
 
 
 if __name__ == "__main__":

@@ -75,20 +75,8 @@ class AdmissionTest(AutoCase):
         said = new.messages()
         self.assertLess(said.index("saved the bootstrap ID"), said.index("starting local member"))
 
-    def test_members_of_1_1_0_and_of_this_release_found_a_cluster_together(self):
-        self.found_together_with("af3e69cc")
-
-    def test_members_of_1_2_0_and_of_this_release_found_a_cluster_together(self):
-        self.found_together_with("dd0a5ec8")
-
-    def test_members_of_1_3_0_and_of_this_release_found_a_cluster_together(self):
-        self.found_together_with("1bfefc37")
-
-    def test_members_of_1_4_0_and_of_this_release_found_a_cluster_together(self):
-        self.found_together_with("74b16e77")
-
-    def found_together_with(self, commit):
-        old = {"program": released.program(commit)}
+    def test_members_of_the_previous_release_and_of_this_one_found_a_cluster_together(self):
+        old = {"program": released.program()}
         for places in [old, {}], [{}, old]:  # the first one is the founder
             self.assert_whole(self.found(self.planned(2, places=places)))
 

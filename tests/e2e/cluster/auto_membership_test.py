@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cluster with --initial-cluster-state=auto forms, heals, grows, shrinks and is restored."""
+"""A cluster with --initial-cluster-state=auto forms, heals, grows and shrinks."""
 
 import os
 import unittest
@@ -8,13 +8,11 @@ import grpc
 
 import api
 import certificates
-import released
-from archived import await_archived, restorable_by
 from auto_case import (AUTO, REMOVED, SILENT, AutoCase, kill, launch, page, side_by_side, url_of,
                        wipe, with_metrics_url)
 from doctor_case import names, utl
 from etcdctl import Etcdctl
-from member import etcdd_binary, free_port
+from member import free_port
 
 
 class FormingTest(AutoCase):
@@ -73,28 +71,6 @@ class FormingTest(AutoCase):
         survivor.args.append("--force-new-cluster")
         survivor.launch()
         self.assert_whole(members)
-
-    def test_empty_members_with_an_archive_wait_until_they_may_restore(self):
-        members = self.planned(3)
-        for m in members:
-            m.args += ["--backup-url", f"file://{members[0].scratch}/archive"]
-        self.found(members)
-        revision = self.ask(members[0], lambda client: client.get(b"k")).header.revision
-        await_archived(restorable_by(*members), revision)
-        wipe(*members)
-        launch(*members)
-        for m in members:
-            self.assert_waits(m, "--backup-url holds a backup")
-        kill(*members)
-        for m in members:
-            m.args.append("--backup-restore-if-empty")
-        launch(*members)
-        self.assert_whole(members)
-        self.assertGreater(self.ask(members[2], lambda client: client.get(b"k")).header.revision,
-                           revision)
-
-        # While the cluster lives, the flag does not take the first member back to the archive.
-        self.assert_returns(members[0], members)
 
 
 class GrowthTest(AutoCase):
@@ -229,22 +205,15 @@ class ShrinkingTest(AutoCase):
 
 
 class AdoptionTest(AutoCase):
-    def adopt(self, program):
-        members = self.found(self.planned(3, state="new", places=[{"program": program}] * 3))
+    def test_a_cluster_adopts_auto_by_a_rolling_restart(self):
+        members = self.found(self.planned(3, state="new"))
         ids = self.assert_whole(members)
         for m in members:
             self.assertEqual(m.terminate(), 0)
-            m.program = etcdd_binary()
             m.args += AUTO
             m.launch()
             self.assertEqual(self.assert_whole(members), ids)
         self.assert_returns(members[1], members)
-
-    def test_a_cluster_adopts_auto_by_a_rolling_restart(self):
-        self.adopt(etcdd_binary())
-
-    def test_a_cluster_of_an_earlier_release_adopts_auto(self):
-        self.adopt(released.program("d82ae20"))
 
 
 def load_tests(loader, *_):

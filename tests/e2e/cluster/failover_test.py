@@ -22,6 +22,7 @@ import grpc
 import api
 import faulty_disk
 import released
+import seeds
 from archived import await_archived, restorable_by
 from auto_case import AutoCase, file_of, kill, launch, page, side_by_side, wipe
 from backup_case import utl_binary
@@ -283,7 +284,7 @@ class CommandTest(FailoverCase):
         self.assert_gives_up_beside_paused(standby, voter)
         self.assertEqual(self.write(voter), revision + 1)
 
-    def test_a_survivor_without_auto_fails_over_from_its_file_and_releases_start_on_it(self):
+    def test_a_survivor_without_auto_fails_over_from_its_file_and_can_roll_back(self):
         _, m = members = self.found(self.planned(2, state="new"))
         had = self.write(*members)
         kill(*members)
@@ -291,7 +292,7 @@ class CommandTest(FailoverCase):
                                           f"ETCD_LISTEN_PEER_URLS={m.peer_url}\n")
         done = utl("failover", "--env-file", settings, "--bump-revision=1000")
         self.assertEqual(done.returncode, 0, done)
-        for m.program in *map(released.program, released.since("af3e69cc")), m.program:
+        for m.program in released.program(), m.program:
             self.assert_serves_alone(m.launch(), had + 1000)
             m.kill()
 
@@ -329,19 +330,20 @@ class CommandTest(FailoverCase):
 
 
 class FlagTest(FailoverCase):
-    def test_a_flag_that_1_1_0_has_obeyed_is_left_over(self):
+    def test_a_flag_is_left_over_on_a_forced_standby_without_mark_and_record(self):
+        """etcdd 1.1.0 has left such directories."""
         voter, m = members = self.found(self.site(1))
         self.write(*members)
-        self.eventually("the file without which 1.1.0 does not force a standby",
-                        lambda: os.path.exists(f"{m.data_dir}/member/snap/etcdd.owner"))
         m.kill()
         wipe(voter)
-        m.program = released.program("af3e69cc")
         m.args.append("--force-new-cluster")
         launch(m, voter)
         ids = self.assert_whole(members)
+        self.eventually("the owner file",
+                        lambda: os.path.exists(f"{m.data_dir}/member/snap/etcdd.owner"))
         kill(*members)
-        m.program = voter.program
+        for name in "etcdd.no-force", "etcdd.failover":
+            os.remove(f"{m.data_dir}/member/snap/{name}")
         m.launch().wait_for_log("ignored --force-new-cluster; remove the flag")
         launch(voter)
         self.assertEqual(self.assert_whole(members), ids)
@@ -395,7 +397,8 @@ class FlagTest(FailoverCase):
                     and len(json.loads(page(m.peer_url + "/members")[1])) == 2)
 
         outcomes = set()
-        for fault in faults if SLOW else at_record + random.sample(faults, 4):
+        sample = random.Random(seeds.choose()).sample(faults, 4)
+        for fault in faults if SLOW else at_record + sample:
             disk.restore_power()
             shutil.rmtree(m.data_dir)
             shutil.copytree(saved, m.data_dir)

@@ -1,8 +1,10 @@
 """Peer URLs that lead to another member, and clusters with equal ids and different histories."""
 
 import os
+import pathlib
 import shutil
 import subprocess
+import tarfile
 import unittest
 
 import api
@@ -59,7 +61,8 @@ class IdentityTest(repair_case.RepairCase):
         self.put_somewhere([serving], b"new", b"not stopped by the forced member")
         return [pair.key for pair in self.clients[odd].get(b"a", range_end=b"z").kvs]
 
-    def assert_survives_two_empty_disks(self, a, b, c):
+    def test_two_empty_disks_do_not_merge_with_the_third(self):
+        a, b, c = self.serving(3).members
         former = self.saved_id(c)
         self.assertEqual({self.saved_id(a), self.saved_id(b)}, {former})
         c.kill()
@@ -74,40 +77,14 @@ class IdentityTest(repair_case.RepairCase):
         c.args = [*c.args, "--force-new-cluster"]
         self.assertEqual(self.clients[c.start()].value(b"k"), b"v")
 
-    def test_two_empty_disks_do_not_merge_with_the_third(self):
-        self.assert_survives_two_empty_disks(*self.serving(3).members)
-
-    def test_cluster_gets_its_id_when_the_last_member_is_upgraded(self):
-        members = self.serving(3, places=[{"program": released.program("d82ae20")}] * 3).members
-        for m in members:
-            m.terminate()
-            m.program = os.environ["ETCDD_BINARY"]
-            self.put_somewhere([m.start()], b"k", b"v")
-        self.assert_survives_two_empty_disks(*members)
-
-    def test_disk_from_before_the_upgrade_stays_out_of_a_second_cluster(self):
-        members = self.serving(3, places=[{"program": released.program("d82ae20")}] * 3).members
-        for m in members:
-            m.kill()
-            os.rename(m.data_dir, m.data_dir + ".unmounted")
-            m.program = os.environ["ETCDD_BINARY"]
-        self.start_together(*members)
-        a, _, c = members
-        self.wipe(c)
-        os.rename(c.data_dir + ".unmounted", c.data_dir)
-        self.assertEqual(self.assert_stays_out(c.launch(), a), [b"k"])
-
-    def test_member_that_began_on_an_older_release_is_upgraded(self):
-        a, b, c = self.cluster(3, *repair_case.FLAGS).members
-        self.start_together(a, b)
-        c.program = released.program("d82ae20")
-        c.start()
-        self.until("a note of it", lambda: a.messages().count("saved the bootstrap ID") == 2)
-        for m in a, b, c:
-            m.kill()
-        c.program = a.program
-        self.start_together(a, b, c)
-        self.saved_id(c)
+    def test_stored_data_without_an_id_gets_one(self):
+        m = self.member()
+        with tarfile.open(released.sample("d82ae20")) as archive:
+            archive.extractall(m.scratch)
+        m.data_dir = os.path.join(m.scratch, "member-a")
+        path = pathlib.Path(m.data_dir, "member", "snap", "etcdd.bootstrap")
+        self.assertFalse(path.exists())
+        self.assertIn(self.saved_id(m.start()), path.read_text("utf-8"))
 
     def test_member_that_has_lost_its_id_with_its_database_gets_both_back(self):
         a, _, c = self.serving(3).members

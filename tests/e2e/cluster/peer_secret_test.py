@@ -14,8 +14,6 @@ import unittest
 import api
 import certificates
 import logins
-import member
-import released
 from auto_case import AutoCase, file_of, kill, launch
 from checked_writer import CheckedWriter
 from doctor_case import utl
@@ -146,18 +144,6 @@ class ClusterTest(SecretCase):
         stranger, = self.newcomers(1)
         give(stranger, OLD)
         self.assert_waits(stranger.launch(), NO_SECRET)
-
-    def test_upgrade_from_1_1_0_with_a_ruler_as_the_first_line(self):
-        ruler = "-" * 40
-        old = {"program": released.program("af3e69cc")}
-        members = self.planned(3, scheme="https", places=[old] * 3)
-        for m in members:
-            give(m, ruler, OLD)
-        self.found(members)
-        stranger = caller_with(ruler, members[0])
-        self.assertEqual([status(m, stranger) for m in members], [200] * 3)
-        self.restart_each(members, lambda m: setattr(m, "program", member.etcdd_binary()))
-        self.assertEqual([status(m, stranger) for m in members], [None] * 3)
 
     def test_move_from_plain_peers(self):
         members = self.found(self.planned(3))

@@ -15,7 +15,6 @@ import unittest
 import api
 import mixed_case
 import netns
-import released
 from auto_case import AutoCase, kill, launch, page, side_by_side, url_of, wipe
 from checked_writer import CheckedWriter
 from doctor_case import names, utl
@@ -52,18 +51,13 @@ class SitesCase(AutoCase):
 
 
 class LocalTest(SitesCase):
-    def take_over_from(self, program):
+    def test_a_priority_counts_beside_etcd(self):
+        program = mixed_case.program("3.7.4")
         *others, ours = self.planned(3, "--logger=zap", state="new",
                                      places=[{"program": program}] * 2 + [{}])
         self.found(others)
         ours.args.append("--leader-priority=1")
         self.await_leader(ours.start())
-
-    def test_a_priority_counts_beside_etcd(self):
-        self.take_over_from(mixed_case.program("3.7.4"))
-
-    def test_a_priority_counts_beside_1_0_0(self):
-        self.take_over_from(released.program("a89db85f"))
 
     def test_a_standby_delays_no_growth_and_resize_does_not_promote_it(self):
         first, = self.found(self.planned(1))
@@ -171,6 +165,20 @@ class DistantTest(DistantCase):
             self.await_leader(*first)
             self.assert_took("the preferred site leads after a return", healed, 60)
         self.assert_nothing_lost(members)
+
+    def test_a_lost_link_between_two_followers_causes_no_election(self):
+        members, = self.sites(3)
+        for m in members:
+            m.args.append("--election-timeout=10000")  # longer than any pause of a busy machine
+        leader = self.await_leader(*self.found(members))
+        term = self.ask(leader, lambda client: client.status()).raftTerm
+        followers = [m for m in members if m is not leader]
+        one, other = map(members.index, followers)
+        self.net.cut(one, other)
+        self.net.cut(other, one)
+        self.start_load(followers)
+        self.assert_nothing_lost(members)
+        self.assertEqual(self.ask(leader, lambda client: client.status()).raftTerm, term)
 
     def test_failover_and_back(self):
         old, (standby, *new) = self.sites(3, 3)

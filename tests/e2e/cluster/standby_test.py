@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """A standby serves as a follower does, and none of its troubles harms a voter."""
 
+import os
+import shutil
 import unittest
 import urllib.request
 
@@ -10,6 +12,7 @@ import api
 import chaos
 import damage
 import netns
+import small_disk
 from auto_case import AutoCase, kill, page, side_by_side, url_of, wipe
 from chaos_case import ChaosCase
 from doctor_case import names
@@ -122,6 +125,38 @@ class StandbyTest(AutoCase, ChaosCase):
         self.assert_gateway_times_out(standby)
         self.clients[standby].compact(self.clients[standby].delete(b"large").header.revision)
         self.await_ready(standby)
+
+    def test_its_full_disk_stops_no_voter_and_it_returns_by_itself(self):
+        voter, standby = self.planned(2, "--snapshot-count=20", "--snapshot-catchup-entries=5")
+        disk = os.path.join(standby.scratch, "disk")
+        if not small_disk.mount(disk, 512):
+            self.skipTest("a tmpfs cannot be mounted")
+        self.addCleanup(small_disk.unmount, disk)
+        self.addCleanup(kill, standby)
+        standby.data_dir = os.path.join(disk, "data")
+        standby.args.append("--standby")
+        self.found([voter, standby])
+
+        def fill():
+            """The member frees old WAL files, so once is not enough."""
+            path = small_disk.fill(disk, free_kib=0)
+            for _ in range(28):  # more than it can store without free space
+                self.ask(voter, lambda client: client.put(b"large", bytes(1 << 20)))
+            return page(url_of(standby) + "/readyz")[0] != 200 and path
+        ballast = self.eventually("a standby that is not ready", fill)
+        self.client(voter).put(b"k", b"later")
+        os.remove(ballast)
+        self.await_ready(standby)
+        self.assertEqual(self.ask(standby, lambda client: client.value(b"k")), b"later")
+
+    def test_it_replaces_a_lost_database_and_stays_a_standby(self):
+        voter, standby = self.with_standby(1, "--snapshot-count=5", "--snapshot-catchup-entries=1")
+        self.truncate_log(standby)
+        standby.kill()
+        shutil.rmtree(os.path.join(standby.data_dir, "member", "snap"))
+        self.await_ready(standby.launch())
+        self.assertEqual(self.ask(standby, lambda client: client.value(b"k")), b"v")
+        self.assertTrue(self.listed(voter)[standby.peer_url][1])
 
     def test_a_voter_is_replaced_while_the_standby_is_down(self):
         *voters, standby = self.with_standby(3)

@@ -87,8 +87,8 @@ class EmptiedFirstMemberTest(AutoCase):
         shutil.copytree(saved, first.data_dir, dirs_exist_ok=True)
         self.assert_waits(first.launch(), YIELDS)
 
-    def test_peers_of_an_earlier_release_stop_it_too(self):
-        first, *_ = self.grown(released.program("1bfefc37"))
+    def test_peers_of_the_previous_release_stop_it_too(self):
+        first, *_ = self.grown(released.program())
         wipe(first)
         self.assert_waits(first.launch(), YIELDS)
 

@@ -1,14 +1,12 @@
 #!/usr/bin/env python3
-"""A member with `auto` and --wal-dir loses one of its two disks."""
+"""A member with `auto` and --wal-dir loses one of its two disks. tests/sim/auto has more."""
 
 import glob
 import os
 import shutil
 import unittest
 
-from auto_case import AutoCase, kill, side_by_side
-
-WAITS = "the other members cannot add this member again now; trying again"
+from auto_case import AutoCase, side_by_side
 
 
 class TwoDisksTest(AutoCase):
@@ -26,34 +24,17 @@ class TwoDisksTest(AutoCase):
                         lambda: os.path.exists(f"{self.m.data_dir}/member/snap/etcdd.owner"))
         self.m.terminate()
 
-    def assert_heals_twice(self, disk, kept):
+    def test_the_data_disk_is_lost_and_returns(self):
+        disk = self.m.data_dir
         os.rename(disk, disk + ".away")
         self.m.launch()
         self.assertNotIn(self.assert_whole(self.members)[2], self.ids)
-        self.assertTrue(glob.glob(f"{self.m.data_dir}/member.removed/{kept}"))
+        self.assertTrue(glob.glob(f"{self.m.data_dir}/member.removed/wal/*.wal"))
         self.stop_member()
         shutil.rmtree(disk)
         os.rename(disk + ".away", disk)
         self.m.launch()
         self.assertEqual(self.assert_whole(self.members)[:2], self.ids[:2])
-
-    def test_the_wal_disk_is_lost_and_returns(self):
-        self.assert_heals_twice(self.wal, "snap/etcdd.db/CURRENT")
-
-    def test_the_data_disk_is_lost_and_returns(self):
-        self.assert_heals_twice(self.m.data_dir, "wal/*.wal")
-
-    def test_without_a_quorum_it_waits_for_the_disk(self):
-        kill(self.members[1])
-        for disk in self.wal, self.m.data_dir:
-            os.rename(disk, disk + ".away")
-            self.m.launch().wait_for_log(WAITS)
-            if os.path.exists(disk):
-                os.rename(disk, disk + ".beneath")
-            os.rename(disk + ".away", disk)
-            self.assertEqual(self.ask(self.m, lambda client: client.get(b"k")).header.member_id,
-                             self.ids[2])
-            self.m.kill()
 
     def test_a_wrong_wal_directory_is_no_lost_disk(self):
         self.m.args[-1] += "-mistyped"

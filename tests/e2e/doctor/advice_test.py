@@ -1,7 +1,7 @@
-"""Each remedy of server/health/advice.h runs as it is printed, in three set-ups.
+"""Each remedy of server/health/advice.h runs as it is printed, in each form of its commands.
 
 Afterwards there is one cluster, with every key whose loss was not announced. tests/tidy demands a
-test here for each remedy.
+test here for each remedy. tests/sim/operator combines the remedies with all set-ups.
 """
 
 import json
@@ -19,7 +19,8 @@ from manual import machine, reader
 JOIN = "To join the cluster again, |To join the others, |has replaced that cluster, "
 
 
-class Remedies:
+class Operator:
+    """The steps that the cases share."""
 
     def damage_wal(self, m, data_dir=None):
         wal = m.path(f"{data_dir or self.data_dir}/member/wal")
@@ -63,13 +64,9 @@ class Remedies:
     def await_last_write(self, m):
         await_archived(listed_on(m, self.archive), self.header(m)["revision"], exactly=True)
 
-    def test_admit_member_that_was_removed_while_it_was_down(self):
-        self.form(3)
-        m, *others = self.members
-        self.remove(m, *others)
-        self.start(m)
-        self.follow(m, self.said(m, "member add"), "To admit it again, |" + JOIN, others)
-        self.assert_one_cluster()
+
+class Remedies(Operator):
+    """A service with `auto` prints other commands for these than a member with etcd's flags."""
 
     def test_join_again_without_wal_and_owner(self):
         self.form(3)
@@ -95,26 +92,6 @@ class Remedies:
         self.fail_over(survivor)
         self.join(first, survivor)
         self.join(last, survivor)
-        self.assert_one_cluster()
-
-    def test_overrule_failover_to_take_another_one_back(self):
-        self.form(3)
-        old, mistaken, last = self.members
-        kept = set(self.keys)
-        seen = self.fail_over(mistaken)
-        self.start(old)
-        self.said(old, "etcddutl set-aside")
-        for m in mistaken, old:
-            self.stop(m)
-        code, refusal = old.run("etcddutl failover " + self.settings_of(old))
-        self.assertEqual(code, 1)
-        flag = re.search("repeat this command with (--[a-z-]+)", refusal)[1]
-        old.do(f"etcddutl failover {flag} {self.settings_of(old)}")
-        self.start(old)
-        self.assertGreater(self.header(old)["revision"], seen)
-        self.keys = kept
-        self.join(last, old)
-        self.join(mistaken, old)
         self.assert_one_cluster()
 
     def test_delete_mark_of_a_moved_directory(self):
@@ -159,7 +136,7 @@ class Remedies:
         self.assertGreater(self.header(m)["revision"], seen + 10**9)
 
 
-class WithoutAuto(Remedies):
+class WholeListTest(Remedies, setups.SetupCase):
     archive = "file:///mnt/backup"
 
     def restore_flags(self, m):
@@ -176,9 +153,6 @@ class WithoutAuto(Remedies):
         self.start(m)
         self.follow(m, self.said(m, "already been bootstrapped"), "if it is lost, ", others)
         self.assert_one_cluster()
-
-
-class WholeListTest(WithoutAuto, setups.SetupCase):
 
     def test_save_timeline_and_restore_timeline_and_delete_timeline(self):
         self.form(1)
@@ -207,7 +181,8 @@ class WholeListTest(WithoutAuto, setups.SetupCase):
         self.assert_one_cluster()
 
 
-class KubeadmTest(WithoutAuto, setups.KubeadmSetup):
+class KubeadmTest(Operator, setups.KubeadmSetup):
+    """Only a first member that lists itself alone prints these."""
 
     def empty_first_member(self):
         """It lists only itself, and so creates a cluster. Returns what it says to that."""
@@ -235,8 +210,6 @@ class KubeadmTest(WithoutAuto, setups.KubeadmSetup):
 
 
 class InitTest(Remedies, setups.InitSetup):
-    """The remedies of this class alone are printed only with `auto`."""
-
     archive = "--env-file /etc/default/etcdd"
 
     def restore_flags(self, m):
@@ -245,6 +218,34 @@ class InitTest(Remedies, setups.InitSetup):
     def lose_disk(self, m):
         self.stop(m)
         m.do("rm -r /var/lib/etcdd/*")
+
+    def test_admit_member_that_was_removed_while_it_was_down(self):
+        self.form(3)
+        m, *others = self.members
+        self.remove(m, *others)
+        self.start(m)
+        self.follow(m, self.said(m, "member add"), "To admit it again, |" + JOIN, others)
+        self.assert_one_cluster()
+
+    def test_overrule_failover_to_take_another_one_back(self):
+        self.form(3)
+        old, mistaken, last = self.members
+        kept = set(self.keys)
+        seen = self.fail_over(mistaken)
+        self.start(old)
+        self.said(old, "etcddutl set-aside")
+        for m in mistaken, old:
+            self.stop(m)
+        code, refusal = old.run("etcddutl failover " + self.settings_of(old))
+        self.assertEqual(code, 1)
+        flag = re.search("repeat this command with (--[a-z-]+)", refusal)[1]
+        old.do(f"etcddutl failover {flag} {self.settings_of(old)}")
+        self.start(old)
+        self.assertGreater(self.header(old)["revision"], seen)
+        self.keys = kept
+        self.join(last, old)
+        self.join(mistaken, old)
+        self.assert_one_cluster()
 
     def test_start_member_without_data(self):
         self.form(3)

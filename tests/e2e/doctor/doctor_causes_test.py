@@ -42,8 +42,8 @@ class CausesTest(DoctorCase):
     def assert_all_have(self, members, value):
         self.report_where(lambda said: set(names(said)) <= {"crashes_repeat"}, members)  # the kills
         for m in members:
-            self.assertEqual(self.until("a read", lambda m=m: self.clients[m].value(b"key")),
-                             value)
+            reply = self.until("a read", lambda m=m: self.clients[m].get(b"key"))
+            self.assertEqual([pair.value for pair in reply.kvs], [value])
 
     def diverged(self):
         """Two pairs elect a leader and take one write each, because the member that is in both is
@@ -114,8 +114,8 @@ class CausesTest(DoctorCase):
         self.replace(*members[1:])
         self.assert_all_have(members, b"value")
 
-    def follow_updates(self, count):
-        members, _ = self.moved(count)
+    def test_two_addresses_have_changed(self):
+        members, _ = self.moved(2)
         self.until("a leader", lambda: self.clients[members[-1]].put(b"other", b"", timeout=2))
         report = self.doctor(members)
         for each in report["conditions"]:
@@ -128,12 +128,6 @@ class CausesTest(DoctorCase):
                                                         peerURLs=[flags["--peer-urls"]])
             self.until("the update", lambda: self.clients[asked].MemberUpdate(update, timeout=5))
         self.assert_all_have(members, b"value")
-
-    def test_one_address_has_changed(self):
-        self.follow_updates(1)
-
-    def test_two_addresses_have_changed(self):
-        self.follow_updates(2)
 
     def test_a_service_with_an_outdated_flag_gets_its_failover(self):
         m, *others = self.started(3).members

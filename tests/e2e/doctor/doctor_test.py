@@ -13,6 +13,7 @@ import grpc
 import api
 import logins
 import member
+import mixed_case
 import released
 from archived import await_archived, uploaded_by
 from doctor_case import DoctorCase, SideBySide, names, utl
@@ -130,8 +131,8 @@ class DoctorTest(DoctorCase):
         self.assertEqual((report["status"], names(report)[0]), ("critical", "member_unreachable"))
         self.assertEqual({each["member"] for each in report["conditions"][:2]}, {"m1", "m2"})
 
-    def check_older_cluster(self, **options):
-        cluster = self.cluster(3, **options)
+    def test_etcd(self):
+        cluster = self.cluster(3, kind=member.StockEtcd)
         for m in cluster.members:  # in memory: one slow sync would spoil the mean since the start
             m.data_dir = f"{self.other_disk()}/data"
         self.addCleanup(cluster.stop)  # before those folders go
@@ -149,30 +150,23 @@ class DoctorTest(DoctorCase):
         last = ["no_quorum", "no_leader", "nospace_alarm"]
         self.report_where(lambda report: names(report)[-3:] == last, asked)
 
-    def test_etcd(self):
-        self.check_older_cluster(kind=member.StockEtcd)
-
-    def test_an_earlier_release(self):
-        self.check_older_cluster(places=[{"program": released.program("d82ae20")}] * 3)
-
-    def test_a_member_of_an_earlier_release_is_unknown(self):
-        older = {"program": released.program("d82ae20")}
-        asked = self.started(3, places=[{}, {}, older]).members[0]
+    def test_a_member_that_runs_etcd_is_unknown(self):
+        etcd = {"program": mixed_case.program("3.7.4")}
+        asked = self.started(3, places=[{}, {}, etcd]).members[0]
         report = self.report_where(lambda report: names(report) == ["member_unknown"], asked)
         self.assertEqual((report["status"], report["failures_tolerated"]), ("unknown", 0))
 
-    def test_equal_flags_do_not_differ_beside_release_1_0(self):
-        older = {"program": released.program("a89db85f")}
+    def test_equal_flags_do_not_differ_beside_the_previous_release(self):
+        older = {"program": released.program()}
         members = self.started(3, *AUTO, "--auto-compaction-retention=1",
                                places=[{}, {}, older]).members
         for m in members:
-            report = self.report_where(lambda report: all(
+            self.report_where(lambda report: report["rejoin"]["answer"] == "yes" and all(
                 re.fullmatch("the version is [^;]*", each["detail"])
                 for each in report["conditions"]), m)
-            self.assertEqual(report["rejoin"]["answer"], "unknown")
 
-    def test_priorities_and_answers_beside_release_1_1(self):
-        older = {"program": released.program("af3e69cc")}
+    def test_priorities_and_answers_beside_the_previous_release(self):
+        older = {"program": released.program()}
         cluster = self.started(3, *AUTO, places=[{}, older, older])
         preferred = cluster.members[0]
         preferred.kill()
@@ -313,18 +307,14 @@ class DoctorTest(DoctorCase):
             self.assertFalse(promises_restore(report), report)
 
     def test_a_cluster_that_was_forced_from_a_live_one(self):
-        for program in (member.etcdd_binary(), released.program("a89db85f")):
-            cluster = self.started(3, places=[{"program": program}] * 3)
-            *others, forced = cluster.members
-            forced.terminate()
-            forced.peer_port = member.free_port()  # the others do not reach it
-            forced.args.append("--force-new-cluster")
-            self.assert_two_clusters(forced.start(), *others)
-            if program == member.etcdd_binary():
-                forced.terminate()
-                forced.args[-1:] = AUTO
-                self.assert_two_clusters(forced.start())
-            cluster.stop()
+        *others, forced = self.started(3).members
+        forced.terminate()
+        forced.peer_port = member.free_port()  # the others do not reach it
+        forced.args.append("--force-new-cluster")
+        self.assert_two_clusters(forced.start(), *others)
+        forced.terminate()
+        forced.args[-1:] = AUTO
+        self.assert_two_clusters(forced.start())
 
     def test_two_voters_survive_no_disk_loss(self):
         members = self.started(2, *AUTO).members

@@ -2,6 +2,7 @@
 
 import json
 import os
+import pathlib
 import shutil
 import tempfile
 import unittest
@@ -43,6 +44,18 @@ class CopyTest(RepairCase):
         self.assertIn("is not reached at", self.copy.launch().wait_for_log(WAITS)["error"])
         self.live.start()
         self.assert_stops(self.copy, "is a copy")
+        self.assert_nobody_lost()
+
+    def test_a_copy_that_was_forced_without_a_new_owner_file_starts(self):
+        """etcdd 0.2 has left such directories."""
+        self.copy.args.append("--force-new-cluster")
+        self.copy.start().terminate()
+        self.copy.args.pop()
+        shutil.copy(owner_file_of(self.live), owner_file_of(self.copy))
+        for name in "etcdd.no-force", "etcdd.failover":
+            pathlib.Path(self.copy.data_dir, "member/snap", name).unlink(missing_ok=True)
+        self.live.start()
+        self.assertEqual(self.client(self.copy.start()).value(b"k"), b"v")
         self.assert_nobody_lost()
 
     def test_at_the_address_of_the_member(self):

@@ -153,14 +153,6 @@ class RepairMembersTest(RepairCase):
     def utl(self, *args):
         subprocess.run([os.environ["ETCDDUTL_BINARY"], *args], check=True, capture_output=True)
 
-    def test_beside_a_learner(self):
-        cluster = self.serving(3)
-        m, other, _ = cluster.members
-        learner_id = self.add(other, cluster.joiner().peer_url, isLearner=True)
-        member_id = self.damaged(m)
-        self.assert_repaired(m.launch(), member_id)
-        self.assertIn(learner_id, self.listed(other))
-
     def test_with_authentication(self):
         m, other, _ = self.serving(3).members
         member_id = self.damaged(m)

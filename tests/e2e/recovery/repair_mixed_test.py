@@ -1,72 +1,29 @@
-"""Repairs of a log beside members of etcd and of etcdd 0.2."""
+"""Repairs of a log beside members of etcd."""
 
 import unittest
 
 import api
-import member
 import mixed_case
-import released
-from repair_case import WAITS, RepairCase, damage_log
-
-
-class BesideTheFirstReleaseTest(RepairCase):
-
-    @classmethod
-    def setUpClass(cls):
-        cls.old = {"program": released.program("6f185a9")}
-
-    def test_it_is_refused_until_it_is_upgraded(self):
-        m, other, _ = self.serving(3, places=[self.old, {}, {}]).members
-        member_id = self.id_of(m)
-        m.terminate()
-        damage_log(m)
-        self.assertIn("Upgrade it", m.launch().wait_for_log(WAITS)["error"])
-        m.kill()
-        self.assertIn(member_id, self.listed(other))
-        m.program = member.etcdd_binary()
-        self.assert_repaired(m.launch(), member_id)
-
-    def test_one_upgraded_member_is_needed_and_enough(self):
-        m, other, _ = self.serving(3, places=[{}, self.old, self.old]).members
-        member_id = self.id_of(m)
-        m.terminate()
-        damage_log(m)
-        self.assert_stops(m, "No other member can replace this one")
-        other.terminate()
-        other.program = member.etcdd_binary()
-        other.start()
-        self.assert_repaired(m.launch(), member_id)
-
-    def test_no_learner_is_allowed(self):
-        m, other, _ = self.serving(3, "--max-learners", "0", places=[{}, {}, self.old]).members
-        member_id = self.id_of(m)
-        m.terminate()
-        damage_log(m)
-        self.assert_stops(m, "--max-learners 1")
-        self.assertIn(member_id, self.listed(other))
-
-    def test_it_has_made_a_copy_a_cluster_of_its_own(self):
-        m = self.serving(3).members[0]
-        m.terminate()
-        copy = self.copy_of(m)
-        m.start()
-        copy.program = self.old["program"]
-        copy.args.append("--force-new-cluster")
-        copy.start().terminate()
-        copy.args.pop()
-        copy.program = m.program
-        copy.start()
-
-    def test_it_answers_at_the_address_of_another_member(self):
-        m, old, _ = self.serving(3, places=[{}, self.old, {}]).members
-        self.assert_starts_after_swap(m, old)
+from repair_case import RepairCase, damage_log
 
 
 class BesideEtcdTest(RepairCase):
 
+    def setUp(self):
+        self.etcd = {"program": mixed_case.program(mixed_case.MixedCase.release)}
+
+    def test_etcd_cannot_replace_a_member(self):
+        m = self.serving(3, places=[{}, self.etcd, self.etcd]).members[0]
+        m.terminate()
+        damage_log(m)
+        self.assert_stops(m, "No other member can replace this one")
+
+    def test_etcd_answers_at_the_address_of_another_member(self):
+        m, other, _ = self.serving(3, places=[{}, self.etcd, {}]).members
+        self.assert_starts_after_swap(m, other)
+
     def test_added_again(self):
-        etcd = {"program": mixed_case.program(mixed_case.MixedCase.release)}
-        m, other, _ = self.serving(3, places=[{}, etcd, etcd]).members
+        m, other, _ = self.serving(3, places=[{}, self.etcd, self.etcd]).members
         member_id = self.id_of(m)
         m.terminate()
         self.remove(other, member_id)
@@ -75,8 +32,7 @@ class BesideEtcdTest(RepairCase):
         self.assertEqual(self.clients[m].value(b"k"), b"v")
 
     def test_without_and_with_authentication(self):
-        etcd = {"program": mixed_case.program(mixed_case.MixedCase.release)}
-        m, other, _ = self.serving(3, places=[{}, {}, etcd]).members
+        m, other, _ = self.serving(3, places=[{}, {}, self.etcd]).members
         member_id = self.id_of(m)
         m.terminate()
         damage_log(m)

@@ -8,7 +8,7 @@ import grpc
 
 import api
 import logins
-import released
+import mixed_case
 from case import ProcessesTest
 from faulty_disk import FaultyDisk
 
@@ -132,14 +132,14 @@ class DiskStallTest(ProcessesTest):
                 self.assertEqual(client.get(b"k").kvs[0].version, count - len(refusals))
                 m.stop()
 
-    def test_a_stalled_follower_renews_at_an_older_leader_after_a_change_of_users(self):
-        follower, *older = self.start(3)
-        follower.terminate()
-        for m in older:
-            m.terminate()
-            m.program = released.program("d82ae20")
+    def test_a_stalled_follower_renews_at_a_leader_of_etcd_after_a_change_of_users(self):
+        etcd = {"program": mixed_case.program("3.7.4")}
+        follower, *others = members = self.cluster(3, places=[{}, etcd, etcd]).members
+        self.disks = {follower: FaultyDisk(follower)}
+        self.clients = {m: self.client(m) for m in members}
+        for m in others:
             m.launch()
-        leader = self.clients[self.leader_among(older)]
+        leader = self.clients[self.leader_among(others)]
         self.disks[follower].launch(None)
         follower.wait_for_log(follower.ready)
         request = api.LeaseKeepAliveRequest(ID=leader.grant(600).ID)

@@ -164,9 +164,9 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
         restored = self.client(self.from_backup(backup, "restored", stock=False))
         self.until("the end of one alarm", lambda: self.alarms(restored) == {ids[2]})
 
-    def test_members_of_a_release_decide_the_same(self):
+    def test_members_of_the_previous_release_decide_the_same(self):
         cluster = self.one_small_of_three()
-        cluster.members[2].program = released.program("6f185a9")
+        cluster.members[2].program = released.program()
         small, _, old = self.run_cluster(cluster)
         self.fill(small)
         self.assertEqual(self.alarms(old), {small.status().header.member_id})

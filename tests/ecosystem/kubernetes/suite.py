@@ -68,8 +68,9 @@ class Run:
         """Waits for the end. Returns {name: "failed", "skipped", "missing" or the like}."""
         code = self._process.wait()
         if not self._report.exists():
+            # Another attempt could hide a wrong answer that the report would have named.
             print("\na test process has crashed and left no report, so no test counts as passed")
-            return dict.fromkeys(self._names, INTERRUPTED)
+            return dict.fromkeys(self._names, "crashed")
         states = {test.get("name").removeprefix("[It] "): _state(test)
                   for test in ElementTree.parse(self._report).iter("testcase")}
         bad = {name: states.get(name, "missing") for name in self._names

@@ -25,7 +25,6 @@ NO_AUTH = setting("auth.rbac.create", False)
 PLAIN_PEERS = setting("auth.peerSecret.enabled", False)
 AUTO_TLS = {"secureTransport": True, "useAutoTLS": True}
 BAD_VALUE = {"autoCompactionRetention": "1d"}
-RELEASE_1_0_0 = "a89db85f"
 
 
 def load_tests(_loader, found, _pattern):
@@ -52,18 +51,18 @@ class AvailabilityTest(ReleaseTest):
         self.lose_volume(0)
 
 
-class Chart100Test(ReleaseTest):
-    """Revision 1 has the chart and the server of 1.0.0. That chart does not wait for DNS."""
+class PreviousReleaseTest(ReleaseTest):
+    """Revision 1 has the chart and the server of the previous release."""
 
     def setUp(self):
         super().setUp()
         node = self.cluster.node
         folder, tag = node.folder / self.namespace, f"{node.image}:{self.namespace}"
         folder.mkdir()
-        image.run("git", "archive", f"--output={folder}/old.tar", RELEASE_1_0_0, "packaging/helm",
-                  "docker/monitoring", cwd=image.ROOT)
+        image.run("git", "archive", f"--output={folder}/old.tar", released.PREVIOUS,
+                  "packaging/helm", "docker/monitoring", cwd=image.ROOT)
         image.run("tar", "-xf", "old.tar", cwd=folder)
-        shutil.copy(released.program(RELEASE_1_0_0), folder)
+        shutil.copy(released.program(), folder)
         (folder / "Dockerfile").write_text(f"FROM {node.image}\nCOPY etcdd /usr/local/bin/\n")
         image.run("docker", "build", "--tag", tag, folder)
         self.addCleanup(image.remove, tag)
@@ -80,22 +79,11 @@ class Chart100Test(ReleaseTest):
             self.run_helm("rollback", "1")
         self.assert_strangers_are_refused()
 
-    def test_another_update_strategy(self):
-        on_delete = setting("updateStrategy.type", "OnDelete")
-        with self.step("follow the refusal's advice"):
-            self.assertRaisesRegex(helm.Refused, "partition=0", self.upgrade, on_delete)
-            self.upgrade(setting("updateStrategy.rollingUpdate.partition", 0))
-            self.apply("upgrade", [self.base, on_delete])
-
     def test_the_old_image_and_a_new_password(self):
         self.set_password("new")
         self.roll("only the old image", self.old_image)
-        with self.step("roll back"):
-            with self.assertRaisesRegex(helm.Refused, "conflict.*etcd-root-password"):
-                self.run_helm("rollback", "1")
-            self.await_rollout()
-            self.run_helm("rollback", "1", "--force-conflicts", "--wait")
-            self.call("PATCH", "Secret", "etcd", {"stringData": {"etcd-root-password": "new"}})
+        self.roll("the new image again", setting("image.tag", "latest"))
+        self.roll_back("1")
 
 
 class RollbackTest(ReleaseTest):

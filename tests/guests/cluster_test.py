@@ -17,7 +17,7 @@ class ClusterTest(guest_case.GuestTest):
         self.nas()
         for m in self.machines:
             self.mount_share(m)
-        self.set_up_with_1_3()
+        self.set_up_with_the_previous_release()
         self.desk.do("export SSH_USER=alice")
         self.upgrade()
         self.replace_a_machine()
@@ -38,13 +38,13 @@ class ClusterTest(guest_case.GuestTest):
             self.assertEqual(self.desk.insist(f"ETCDCTL_ENDPOINTS={m.ip}:2379 etcdctl get greeting"
                                               " 2>/dev/null"), "greeting\nhello")
 
-    def set_up_with_1_3(self):
-        self.take_package(debian_packages.of_release("1.3.0")[0])
+    def set_up_with_the_previous_release(self):
+        self.take_package(debian_packages.previous()[0])
         self.follow("README.md", "Three machines", self.desk)
         self.desk.insist("etcdctl put greeting hello")
 
     def upgrade(self):
-        self.take_package(guest_case.packages()[0])
+        self.take_package(debian_packages.built()[0])
         before = self.processes()
         with self.desk.writing() as writer:
             writer.per_second = _SLOW_WRITES

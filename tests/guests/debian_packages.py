@@ -1,4 +1,4 @@
-"""The Debian packages under test, and those of releases."""
+"""The Debian packages under test, and those of the previous release."""
 
 import os
 import pathlib
@@ -9,8 +9,6 @@ import subprocess
 import guest_image
 import released
 
-# The commit of each, and the programs that the tests take from it.
-_RELEASES = {"1.1.0": ("af3e69cc", ["etcdd"]), "1.3.0": ("1bfefc37", ["etcdd", "etcddutl"])}
 _SCRIPTS = {"etcdd": "packaging/debian", "etcd-is-etcdd": "packaging/debian/names"}
 
 
@@ -22,28 +20,28 @@ def built():
     return [files[-1] for files in found]
 
 
-def released_text(path, version="1.1.0"):
-    """None if that release did not have the file."""
-    commit, _ = _RELEASES[version]
-    return subprocess.run(["git", "-C", guest_image.ROOT, "show", f"{commit}:{path}"],
+def _released_text(path):
+    """None if the previous release did not have the file."""
+    return subprocess.run(["git", "-C", guest_image.ROOT, "show", f"{released.PREVIOUS}:{path}"],
                           capture_output=True, text=True, check=False).stdout or None
 
 
-def _repack(folder, version):
-    commit, programs = _RELEASES[version]
+def _repack(folder):
+    # The sources may still have the version of that release.
+    version = f"{released.version()}~previous"
     for (name, scripts), package in zip(_SCRIPTS.items(), built()):
         tree = folder / name
         subprocess.run(["dpkg-deb", "--raw-extract", package, tree], check=True)
         files = {f"DEBIAN/{script.name}": f"{scripts}/{script.name}"
                  for script in tree.glob("DEBIAN/p*")}
         if name == "etcdd":
-            for program in programs:
-                shutil.copy(released.program(commit, program), tree / "usr/bin" / program)
+            for program in "etcdd", "etcddutl":
+                shutil.copy(released.program(program), tree / "usr/bin" / program)
             files |= {"usr/lib/systemd/system/etcdd.service": "cmd/etcdd/etcdd.service",
                       "usr/lib/sysusers.d/etcdd.conf": "packaging/etcdd.sysusers",
                       "etc/default/etcdd": "packaging/debian/etcdd.default"}
         for place, source in files.items():
-            if text := released_text(source, version):
+            if text := _released_text(source):
                 (tree / place).write_text(text.replace("/usr/local/bin/", "/usr/bin/"))
             else:
                 (tree / place).unlink()
@@ -54,7 +52,7 @@ def _repack(folder, version):
         shutil.rmtree(tree)
 
 
-def of_release(version="1.1.0"):
-    """The built packages with the programs, unit, settings and scripts of that release."""
-    folder = guest_image.cached(_RELEASES[version][0], lambda folder: _repack(folder, version))
+def previous():
+    """The built packages with the programs, unit, settings and scripts of the previous release."""
+    folder = guest_image.cached(released.PREVIOUS, _repack)
     return [next(folder.glob(f"{name}_*.deb")) for name in _SCRIPTS]

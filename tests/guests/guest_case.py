@@ -19,8 +19,6 @@ import member
 from checked_writer import CheckedWriter
 from manual import machine, page, reader
 
-# Shows that the tests find the faults of 1.1.0: they install its packages in place of the new ones.
-ON_RELEASED = bool(os.environ.get("ON_1_1_0"))
 OPEN_PORT = ("ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379\n"
              "ETCD_ADVERTISE_CLIENT_URLS=http://10.0.0.1:2379\n")
 _PATIENT = "export ETCDCTL_DIAL_TIMEOUT=60s ETCDCTL_COMMAND_TIMEOUT=60s"
@@ -30,10 +28,6 @@ _TOOL = """#!/bin/sh
 case $2 in apply | restore) set -- "$@" --yes ;; esac
 exec {} "$@"
 """
-
-
-def packages():
-    return debian_packages.of_release() if ON_RELEASED else debian_packages.built()
 
 
 def _reply(name, output):
@@ -52,7 +46,8 @@ class Desk(guest.Shell):
         (self.home / "etcdctl").symlink_to(reader.etcdctl())
         (self.home / "etcddutl").write_text(_TOOL.format(os.path.abspath(backup_case.utl_binary())))
         (self.home / "etcddutl").chmod(0o755)
-        (self.home / packages()[0].name).symlink_to(packages()[0])
+        package = debian_packages.built()[0]
+        (self.home / package.name).symlink_to(package)
         (self.home / ".env").write_text(f"PATH={self.home}:$PATH; {_PATIENT}\n")
 
     def _words(self, command):
@@ -102,7 +97,7 @@ class GuestTest(unittest.TestCase):
         m.write("/etc/apt/apt.conf.d/yes", 'APT::Get::Assume-Yes "true";\n')
         m.write(".bashrc", f"{_PATIENT} DEBIAN_FRONTEND=noninteractive\n")
         m.do("rm -f *.deb")
-        m.copy(*(files or packages()))
+        m.copy(*(files or debian_packages.built()))
         return m
 
     def installed(self, settings=""):
@@ -146,8 +141,7 @@ def main():
     """In place of unittest.main."""
     # These need the network.
     guest_image.build()
-    debian_packages.of_release()
-    debian_packages.of_release("1.3.0")
+    debian_packages.previous()
     reader.etcdctl()
     guest.enter_namespaces()
     unittest.main(module="__main__", verbosity=2)

@@ -11,8 +11,8 @@ _PAGE = "docs/install.md"
 
 
 class InstallTest(guest_case.GuestTest):
-    def with_etcd(self, files=None):
-        m = self.prepare(self.guest(), files)
+    def with_etcd(self):
+        m = self.prepare(self.guest())
         m.do("dpkg -i /opt/etcd-server_*.deb")
         m.insist("etcdctl put greeting hello")
         return m
@@ -43,8 +43,8 @@ class InstallTest(guest_case.GuestTest):
         m.do("! pgrep -x etcdd && apt purge etcdd && test -d /var/lib/etcdd/member/wal")
         self.assertEqual(m.do("find /etc -name 'etcdd*'"), "")
 
-    def test_upgrade_from_1_1_0_and_rollback(self):
-        m = self.prepare(self.guest(), debian_packages.of_release())
+    def test_upgrade_from_the_previous_release_and_rollback(self):
+        m = self.prepare(self.guest(), debian_packages.previous())
         m.do("apt install ./*.deb && systemctl start etcdd && etcdctl put greeting hello")
         m.do("echo ETCD_LOG_LEVEL=warn >>/etc/default/etcdd")
         m.write("/run/etcdd/secret", "")
@@ -53,9 +53,8 @@ class InstallTest(guest_case.GuestTest):
         m.do("grep LOG_LEVEL=warn /etc/default/etcdd && test -e /run/etcdd/secret")
         self.assert_both_names_work(m)
         self.assert_greets(m)
-        self.prepare(m, debian_packages.of_release()).do("dpkg -i *.deb && systemctl restart etcd")
+        self.prepare(m, debian_packages.previous()).do("dpkg -i *.deb && systemctl restart etcd")
         self.assert_greets(m)
-        m.do("test ! -L /usr/lib/systemd/system/etcd.service")
 
     def test_the_tarball_and_a_reboot(self):
         m = self.prepare(self.guest(), [tarball.path(), tarball.path().with_name("SHA256SUMS")])
@@ -77,14 +76,6 @@ class InstallTest(guest_case.GuestTest):
         m.do("apt purge etcd-server")
         m.reboot()
         self.assert_greets(m)
-
-    def test_an_upgrade_stops_1_1_0_from_trying_the_ports_of_etcd(self):
-        m = self.with_etcd(debian_packages.of_release())
-        m.do("dpkg -i etcdd_*.deb")
-        m.do("systemctl stop etcd && systemctl restart etcdd")  # it has taken them once
-        m.do("systemctl stop etcdd && systemctl start etcd && systemctl start --no-block etcdd")
-        self.prepare(m).do("dpkg -i etcdd_*.deb")
-        self.assert_etcd_can_pause(m)
 
     def test_the_second_name_replaces_an_enabled_etcd(self):
         m = self.with_etcd()

@@ -32,13 +32,7 @@ class ServiceTest(guest_case.GuestTest):
                     client.put(os.urandom(8), bytes(100_000))
         process = m.do("pgrep -x etcdd")
         with self.desk.writing() as writer:
-            if guest_case.ON_RELEASED:  # the steps of its manual
-                m.do("systemctl set-property etcdd MemoryHigh=256M")
-                while self.metric("etcdd_memory_process_bytes") > 256 * MIB:
-                    time.sleep(1)
-                m.do("systemctl set-property etcdd MemoryMax=256M")
-            else:
-                self.follow("docs/memory.md", "Change the limit of a running member", m)
+            self.follow("docs/memory.md", "Change the limit of a running member", m)
             time.sleep(5)
         # The kernel counts each time that it has stalled or killed the member.
         events = m.do("cat /sys/fs/cgroup/system.slice/etcdd.service/memory.events").splitlines()

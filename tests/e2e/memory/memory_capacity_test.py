@@ -1,6 +1,6 @@
 """An upgrade never lowers capacity: a member takes what each earlier release took.
 
-Arguments: limits in MiB. With --measure COMMIT the script prints the figures of that release.
+Arguments: limits in MiB. With --measure first, the script prints the previous release's figures.
 """
 
 import contextlib
@@ -46,16 +46,16 @@ class CapacityTest(unittest.TestCase):
                     self.assertGreaterEqual(capacity(None, limit, kind, wanted), wanted)
 
 
-def measure(commit, limits):
+def measure(limits):
     most = {"connections": min(fill.most_connections(), 19_000)}
     for limit in limits:
-        print(limit, commit, [capacity(released.program(commit), limit, kind, most.get(kind))
-                              for kind in KINDS], flush=True)
+        figures = [capacity(released.program(), limit, kind, most.get(kind)) for kind in KINDS]
+        print(limit, released.PREVIOUS, figures, flush=True)
 
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--measure"]:
-        measure(sys.argv[2], map(int, sys.argv[3:]))
+        measure(map(int, sys.argv[2:]))
     else:
         CapacityTest.limits = [int(limit) for limit in sys.argv[1:]] or CapacityTest.limits
         unittest.main(argv=sys.argv[:1])

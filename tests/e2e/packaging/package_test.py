@@ -19,11 +19,6 @@ import systemd_container
 import tarball
 from manual import page
 
-# The packages of the libraries that a binary loads.
-_LIBRARIES = """ldd "$1" | awk '/=>/ { print "*-linux-gnu/" $1 }' | xargs dpkg -S | cut -d: -f1 |
-                sort -u"""
-_OLD_VERSION = "0.1.0+20991231235959-1~deb12"  # earlier releases added the time of the build
-
 
 class PackageTest(case.ClusterTest):
     @classmethod
@@ -39,16 +34,16 @@ class PackageTest(case.ClusterTest):
     @classmethod
     def make_older(cls):
         """old.deb: the package with an earlier version, an earlier text of the settings, and the
-        released program."""
+        programs of the previous release."""
+        # The sources may still have the version of that release.
+        cls.old_version = f"{released.version()}~previous"
         tree = os.path.join(cls.folder, "old")
         image.run("dpkg-deb", "-R", os.path.join(cls.folder, "etcdd.deb"), tree)
-        pathlib.Path(tree, "usr/bin/etcdd").write_bytes(
-            pathlib.Path(released.program("6f185a9")).read_bytes())
+        for name in "etcdd", "etcddutl":
+            shutil.copy(released.program(name), f"{tree}/usr/bin/{name}")
         control = pathlib.Path(tree, "DEBIAN", "control")
-        libraries = image.run("sh", "-c", _LIBRARIES, "sh", f"{tree}/usr/bin/etcdd").split()
-        text = re.sub("(?m)^Version: .*", f"Version: {_OLD_VERSION}", control.read_text("utf-8"))
-        control.write_text(text.replace("\nDepends: ", f"\nDepends: {', '.join(libraries)}, "),
-                           "utf-8")
+        control.write_text(re.sub("(?m)^Version: .*", f"Version: {cls.old_version}",
+                                  control.read_text("utf-8")), "utf-8")
         with open(os.path.join(tree, "etc/default/etcdd"), "a", encoding="utf-8") as settings:
             settings.write("# of an earlier version\n")
         image.run("dpkg-deb", "--root-owner-group", "-b", tree, os.path.join(cls.folder, "old.deb"))
@@ -85,7 +80,8 @@ class PackageTest(case.ClusterTest):
         # With a setting of the administrator's own, which an upgrade keeps.
         self.on_machine("echo ETCD_LOG_LEVEL=debug >>/etc/default/etcdd")
         self.apt("-o Dpkg::Options::=--force-confold install /packages/etcdd.deb")
-        self.assertNotEqual(self.on_machine("dpkg-query -W -f '${Version}' etcdd"), _OLD_VERSION)
+        self.assertNotEqual(self.on_machine("dpkg-query -W -f '${Version}' etcdd"),
+                            self.old_version)
         self.assertIn("ETCD_LOG_LEVEL=debug", self.on_machine("cat /etc/default/etcdd"))
         self.assertNotEqual(self.main_pid(), old_pid)
         self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")

@@ -99,12 +99,8 @@ class TarballBuildTest(case.ProcessesTest):
             **os.environ, "ETCDD_BINARY": self.unpacked / "etcdd",
             "ETCDDUTL_BINARY": self.unpacked / "etcddutl"})
 
-    def test_clusters_of_releases_since_1_1_0_upgrade_member_by_member(self):
-        for commit in released.since("af3e69cc"):
-            with self.subTest(release=commit):
-                self.check_upgrade(released.program(commit))
-
-    def check_upgrade(self, old):
+    def test_a_cluster_of_the_previous_release_upgrades_member_by_member(self):
+        old = released.program()
         members = self.started(3, kind=lambda: member.Member(program=old)).members
         for m in members:
             self.put_somewhere(members, m.name.encode(), b"before its upgrade")

@@ -9,6 +9,7 @@ ETCDDUTL_BINARY name the programs under test; by default they are those of build
 
 import json
 import os
+import random
 import runpy
 import sys
 import unittest
@@ -23,12 +24,22 @@ sys.path[:1] = [str(ROOT / folder) for folder in EDITOR_CONFIG["extraPaths"]]
 
 import evidence  # noqa: E402
 import member  # noqa: E402
+import out_of_time  # noqa: E402
 import sanitizers  # noqa: E402
+import seeds  # noqa: E402
 
 
 def begin(name):
     evidence.begin(name)
     member.alternate_io_threads(name)
+    random.seed(f"{seeds.choose()} {name}")
+
+
+def announce(name, error):
+    """tests/report repeats a program only if each of its failures is out of time."""
+    is_late = out_of_time.explains(error) and not any(map(member.Member.has_crashed,
+                                                          list(evidence.members)))
+    print(f"\n{'OUT OF TIME' if is_late else 'FAILED'}: {name}", flush=True)
 
 
 class Result(unittest.TextTestResult):
@@ -42,6 +53,7 @@ class Result(unittest.TextTestResult):
 
     def _exc_info_to_string(self, err, test):
         """unittest calls it for each kind of failure, before the cleanups remove the members."""
+        announce(test.id().removeprefix("__main__."), err[1])
         return super()._exc_info_to_string(err, test) + evidence.keep(err[1])
 
     def addSuccess(self, test):
@@ -85,6 +97,7 @@ def main():
         try:
             runpy.run_path(str(script.resolve()), run_name="__main__")
         except Exception as error:
+            announce(script.stem, error)
             print(evidence.keep(error), file=sys.stderr)
             raise
         finally:

@@ -1,22 +1,18 @@
 """Runs ctest and ends with what passed, failed and was skipped; see README.md.
 
-    python3 tests/report/report.py [--meanwhile 'BUILD COMMAND'] PRESET 'CTEST OPTIONS'...
+    python3 tests/report/report.py PRESET 'CTEST OPTIONS'...
 
-Each argument after the preset is one run of ctest. The build command uses the CPU time that the
-first run leaves. The later runs wait for it.
-ETCDD_PASSED_TESTS names a file in which the run records its progress, and from which it resumes.
+Each argument after the preset is one run of ctest.
 """
 
-import contextlib
-import json
+import math
 import os
 import re
 import shlex
 import subprocess
 import sys
 import tempfile
-from collections import defaultdict
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -25,45 +21,57 @@ HERE = Path(__file__).resolve().parent
 OUTPUT_BYTES_MAX = str(64 << 20)
 # A long log is often cut in the middle, so the end of each failed test is printed again.
 REPEATED_LINES = 60
+# How tests/e2e/run.py reports a case that got no answer in time.
+OUT_OF_TIME = re.compile(r"^OUT OF TIME: ", re.MULTILINE)
+# How run.py, the simulators, GoogleTest and the differential tests report any other failure. Each
+# prints it at once, so the output has it even if the program hangs afterwards.
+OTHER_FAILURE = re.compile(r"FAILED: |^FAILED [^(]|: Failure$|^MISMATCH", re.MULTILINE)
 
 
 @dataclass
-class Tally:
-    passed: int = 0
-    failed: list[str] = field(default_factory=list)
-    skipped: list[tuple[str, str]] = field(default_factory=list)  # test and reason
-    ends_of_failed: list[str] = field(default_factory=list)
+class Program:
+    name: str
+    failed: bool
+    seconds: float = 0
+    output: str = ""
+    skip_reason: str = ""  # if the whole program was skipped
+    was_ended_by_ctest: bool = False
+    is_repetition: bool = False
 
-    def add_run(self, junit: str) -> None:
-        for test in ElementTree.fromstring(junit).iter("testcase"):
-            name = test.attrib["name"]
-            output = test.findtext("system-out", "")
-            skip = test.find("skipped")
-            if skip is not None and skip.get("message", "").startswith("SKIP_RETURN_CODE"):
-                self.skipped.append((name, (output.strip() or "no reason").splitlines()[-1]))
-                continue
-            self.skipped += [(f"{name} {case}", why) for case, why in skipped_cases(output)]
-            passed = passed_cases(output)
-            if test.get("status") == "run":
-                self.passed += 1 if passed is None else passed
-            else:
-                self.passed += passed or 0
-                self.failed.append(name)
-                end = [line[:300] for line in output.splitlines()[-REPEATED_LINES:]]
-                self.ends_of_failed += ["", f"--- the end of {name}", *end]
+    def only_ran_out_of_time(self) -> bool:
+        is_late = self.was_ended_by_ctest or OUT_OF_TIME.search(self.output) is not None
+        return self.failed and is_late and not OTHER_FAILURE.search(self.output)
+
+    def passed_cases(self) -> int:
+        """As GoogleTest and tests/e2e/run.py count them. Any other program is one case."""
+        counts = re.findall(r"^(?:\[  PASSED  \]|CASES) (\d+) ", self.output, re.MULTILINE)
+        if self.skip_reason:
+            return 0
+        return sum(map(int, counts)) if counts else int(not self.failed)
+
+    def skips(self) -> list[tuple[str, str]]:
+        """What was skipped, and why."""
+        if self.skip_reason:
+            return [(self.name, self.skip_reason)]
+        of_python = re.findall(r"^SKIPPED (.*?): (.*)$", self.output, re.MULTILINE)
+        of_gtest = re.findall(r": Skipped\n(.*?)^\[  SKIPPED \] ([^\s,]+)", self.output,
+                              re.MULTILINE | re.DOTALL)
+        cases = of_python + [(case, " ".join(why.split())) for why, case in of_gtest]
+        return [(f"{self.name} {case}", why) for case, why in cases]
 
 
-def passed_cases(output: str) -> int | None:
-    """As GoogleTest and tests/e2e/run.py count them; None if the program does not."""
-    counts = re.findall(r"^(?:\[  PASSED  \]|CASES) (\d+) ", output, re.MULTILINE)
-    return sum(map(int, counts)) if counts else None
-
-
-def skipped_cases(output: str) -> list[tuple[str, str]]:
-    of_python = re.findall(r"^SKIPPED (.*?): (.*)$", output, re.MULTILINE)
-    of_gtest = re.findall(r": Skipped\n(.*?)^\[  SKIPPED \] ([^\s,]+)", output,
-                          re.MULTILINE | re.DOTALL)
-    return of_python + [(case, " ".join(why.split())) for why, case in of_gtest]
+def read_junit(junit: str) -> list[Program]:
+    programs = []
+    for test in ElementTree.fromstring(junit).iter("testcase"):
+        program = Program(test.attrib["name"], failed=test.get("status") != "run",
+                          seconds=float(test.attrib["time"]),
+                          output=test.findtext("system-out", ""))
+        skip = test.find("skipped")
+        if skip is not None and skip.get("message", "").startswith("SKIP_RETURN_CODE"):
+            program.failed = False
+            program.skip_reason = (program.output.strip() or "no reason").splitlines()[-1]
+        programs.append(program)
+    return programs
 
 
 def allowed_skips(table: str) -> list[tuple[str, str]]:
@@ -72,95 +80,85 @@ def allowed_skips(table: str) -> list[tuple[str, str]]:
     return [(tests, reason) for tests, reason, _why in rows]
 
 
-def summary(tally: Tally, allowed: list[tuple[str, str]] | None) -> tuple[list[str], bool]:
+def summary(programs: list[Program],
+            allowed: list[tuple[str, str]] | None) -> tuple[list[str], bool]:
     """The last lines of the run, and whether it is green. `allowed` is None outside of CI."""
     lines = []
-    failed = list(tally.failed)
-    for test, reason in tally.skipped:
+    failed = [program.name for program in programs if program.failed]
+    for test, reason in (skip for program in programs for skip in program.skips()):
         if allowed is None or any(re.search(tests, test) and re.search(words, reason)
                                   for tests, words in allowed):
             lines.append(f"skipped: {test}: {reason}")
         else:
             failed.append(f"{test} was skipped, and allowed_skips.tsv does not name it: {reason}")
     skipped = len(lines)
+    lines += sorted(f"ran out of time, and was repeated alone: {program.name}"
+                    for program in programs if program.is_repetition)
     lines += [f"FAILED: {test}" for test in failed]
-    lines.append(f"{tally.passed} passed, {len(failed)} failed, {skipped} skipped")
-    return lines, not failed and tally.passed > 0
+    passed = sum(program.passed_cases() for program in programs)
+    lines.append(f"{passed} passed, {len(failed)} failed, {skipped} skipped")
+    return lines, not failed and passed > 0
 
 
-def resume_ctest(command: list[str], preset: str, record: Path, tally: Tally) -> int:
-    """Runs the tests that the record lacks, and returns ctest's exit code."""
-    record.touch()
-    passed = record.read_text("utf-8").splitlines()
-    listing = json.loads(subprocess.check_output([*command, "--show-only=json-v1"]))
-    selected = [test["name"] for test in listing["tests"]]
-    left = [name for name in selected if f"{preset} {name}" not in passed]
-    tally.passed += len(selected) - len(left)
-    print(f"{len(selected) - len(left)} of {len(selected)} tests have passed already", flush=True)
-    if not left:
-        return 0 if selected else 1
-    outputs: defaultdict[str, str] = defaultdict(str)  # by ctest's number of the test
-    # An interrupted ctest writes no JUnit file, so this reads each result when it is printed.
-    with subprocess.Popen([*command, "--verbose", "-R", f"^({'|'.join(map(re.escape, left))})$"],
-                          stdout=subprocess.PIPE, text=True, errors="replace") as ctest:
-        for line in ctest.stdout or ():
-            if of_test := re.match(r"(\d+): (.*\n)", line):
-                outputs[of_test[1]] += of_test[2]
-            elif end := re.match(r" *\d+/\d+ Test +#(\d+): (\S+) \.*( +Passed )?", line):
-                output = outputs.pop(end[1], "")
-                print(line + ("" if end[3] else output), end="", flush=True)
-                # A test with a skip runs again, so that the last run reports every skip.
-                if end[3] and not skipped_cases(output):
-                    with record.open("a", encoding="utf-8") as file:
-                        print(preset, end[2], file=file)
-    return ctest.returncode
-
-
-def run_ctest(preset: str, options: str, record: str, tally: Tally) -> None:
+def run_ctest(preset: str, options: list[str]) -> list[Program]:
+    ended = []
     with tempfile.TemporaryDirectory() as scratch:
         junit = Path(scratch, "junit.xml")
-        failed_before = len(tally.failed)
         command = ["ctest", "--preset", preset, "--no-tests=error", "--output-junit", str(junit),
                    "--test-output-size-passed", OUTPUT_BYTES_MAX,
-                   "--test-output-size-failed", OUTPUT_BYTES_MAX, *shlex.split(options)]
-        if record:
-            code = resume_ctest(command, preset, Path(record), tally)
-        else:
-            code = subprocess.run(command, check=False).returncode
-        if junit.is_file():
-            tally.add_run(junit.read_text("utf-8", errors="replace"))
-        if code != 0 and len(tally.failed) == failed_before:
-            tally.failed.append(f"ctest {options} ended with {code}")
+                   "--test-output-size-failed", OUTPUT_BYTES_MAX, *options]
+        # What a program has printed must not be lost when ctest ends it.
+        with subprocess.Popen(command, env={**os.environ, "PYTHONUNBUFFERED": "1"},
+                              stdout=subprocess.PIPE, text=True, errors="replace") as ctest:
+            for line in ctest.stdout or ():
+                print(line, end="", flush=True)
+                # The JUnit file of ctest 3.25 does not tell a timeout from another failure.
+                ended += re.findall(r"^ *\d+/\d+ Test +#\d+: (\S+) \.*\*\*\*Timeout", line)
+        programs = read_junit(junit.read_text("utf-8", errors="replace")) if junit.is_file() else []
+    for program in programs:
+        program.was_ended_by_ctest = program.name in ended
+    code = ctest.returncode
+    if code != 0 and not any(program.failed for program in programs):
+        programs.append(Program(f"ctest {shlex.join(options)} ended with {code}", failed=True))
+    return programs
 
 
-def lower_priority() -> None:
-    """`nice` is not enough: a member serves long reads at low priority, and they would time out."""
-    os.nice(19)
-    with contextlib.suppress(OSError):  # some sandboxes have no scheduling policies
-        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+def repeat_alone(preset: str, program: Program) -> Program:
+    print(f"{program.name} ran out of time. It is repeated once, alone.", flush=True)
+    again = run_ctest(preset, ["-R", f"^{re.escape(program.name)}$"])[-1]
+    again.is_repetition = True
+    return again
+
+
+def save_durations(programs: list[Program], target: Path) -> None:
+    """Writes the project's table, with the durations of this build's runs."""
+    source = target if target.is_file() else HERE / target.name
+    heading, *rows = source.read_text("utf-8").splitlines()
+    seconds = dict(row.split("\t") for row in rows)
+    seconds |= {program.name: str(math.ceil(program.seconds)) for program in programs
+                if not program.failed and not program.skip_reason}
+    target.parent.mkdir(parents=True, exist_ok=True)
+    target.write_text("\n".join([heading, *map("\t".join, sorted(seconds.items())), ""]), "utf-8")
 
 
 def main() -> int:
-    words, build_command = sys.argv[1:], "true"
-    if len(words) > 1 and words[0] == "--meanwhile":
-        _, build_command, *words = words
-    if len(words) < 2:
+    if len(sys.argv) < 3:
         sys.exit(__doc__)
-    preset, first_run, *later_runs = words
-    tally = Tally()
-    record = os.environ.pop("ETCDD_PASSED_TESTS", "")  # some tests start this program themselves
-    # On a better terminal, ninja would overwrite ctest's lines.
-    with subprocess.Popen(build_command, shell=True, env={**os.environ, "TERM": "dumb"},
-                          preexec_fn=lower_priority) as build:
-        run_ctest(preset, first_run, record, tally)
-    if build.returncode == 0:
-        for options in later_runs:
-            run_ctest(preset, options, record, tally)
-    else:
-        tally.failed.append(f"the other tests did not compile: {build_command}")
+    preset, *runs = sys.argv[1:]
+    programs = [program for options in runs for program in run_ctest(preset, shlex.split(options))]
+    programs = [repeat_alone(preset, program) if program.only_ran_out_of_time() else program
+                for program in programs]
+    save_durations(programs, Path("build", preset, "durations.tsv"))
+    print("\nseconds  program")
+    for program in sorted(programs, key=lambda program: -program.seconds):
+        print(f"{program.seconds:7.1f}  {program.name}")
+    for program in programs:
+        if program.failed:
+            end = [line[:300] for line in program.output.splitlines()[-REPEATED_LINES:]]
+            print("", f"--- the end of {program.name}", *end, sep="\n")
     allowed = allowed_skips((HERE / "allowed_skips.tsv").read_text("utf-8"))
-    lines, green = summary(tally, allowed if os.environ.get("CI") == "true" else None)
-    print(*tally.ends_of_failed, "", *lines, sep="\n")
+    lines, green = summary(programs, allowed if os.environ.get("CI") == "true" else None)
+    print("", *lines, sep="\n")
     return 0 if green else 1
 
 

@@ -2,6 +2,8 @@
 
 import json
 import os
+import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -19,6 +21,17 @@ class Some(unittest.TestCase):
         self.skipTest("no such tool")
 unittest.main()
 """
+ONCE = """
+import os, time, unittest
+is_first = not os.path.exists(__file__ + ".ran")
+open(__file__ + ".ran", "w").close()
+class Once(unittest.TestCase):
+    def test(self):
+        for statement in {} if is_first else ():
+            with self.subTest():
+                exec(statement)
+unittest.main()
+"""
 GTEST = r"""
 printf '[ RUN      ] %s\na.cc:1: Skipped\n%s\n[  SKIPPED ] %s (0 ms)\n' "$1" "$2" "$1"
 printf '[  PASSED  ] 7 tests.\n[  SKIPPED ] 1 test, listed below:\n[  SKIPPED ] %s\n' "$1"
@@ -27,8 +40,11 @@ printf '[  PASSED  ] 7 tests.\n[  SKIPPED ] 1 test, listed below:\n[  SKIPPED ] 
 
 class ReportTest(unittest.TestCase):
 
-    def report(self, tests, ci=False, words=("p", ""), record=""):
-        """(exit code, last lines) of a run of these tests; each is a name and a command."""
+    def report(self, tests, ci=False, words=("p", ""), limited="", seconds=2, more=""):
+        """(exit code, last lines) of a run of these tests; each is a name and a command. ctest ends
+        the `limited` ones after `seconds`."""
+        if limited:
+            more += f"set_tests_properties({limited} PROPERTIES TIMEOUT {seconds})\n"
         with tempfile.TemporaryDirectory() as scratch:
             Path(scratch, "some_test.py").write_text(SCRIPT)
             Path(scratch, "empty_test.py").write_text("import unittest\nunittest.main()\n")
@@ -39,11 +55,14 @@ class ReportTest(unittest.TestCase):
             Path(scratch, "CTestTestfile.cmake").write_text("".join(
                 f"add_test({name} {command})\n"
                 f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n"
-                for name, command in tests.items()))
+                for name, command in tests.items()) + more)
             done = subprocess.run([sys.executable, HERE / "report.py", *words], cwd=scratch,
-                                  env={**os.environ, "CI": "true" if ci else "",
-                                       "ETCDD_PASSED_TESTS": str(record)},
+                                  env={**os.environ, "CI": "true" if ci else ""},
                                   capture_output=True, text=True, check=False)
+            rows = Path(scratch, "build", "p", "durations.tsv").read_text().splitlines()[1:]
+        self.saved = {name: float(seconds) for name, seconds in map(str.split, rows)}
+        for kept in re.findall(r"are kept in (.*)", done.stdout):
+            shutil.rmtree(kept, ignore_errors=True)
         self.output = done.stdout
         return done.returncode, done.stdout.rsplit("\n\n", 1)[-1].strip().splitlines()
 
@@ -69,37 +88,51 @@ class ReportTest(unittest.TestCase):
         repeated = self.output.split("--- the end of ", 1)[1].split("\n\n")[0]
         self.assertEqual(repeated.split(), ["fails", *map(str, range(41, 101))])
 
-    def test_the_first_run_overlaps_the_build_and_the_second_waits_for_it(self):
-        def wait_for(file):
-            return f"timeout 30 sh -c 'until [ -e {file} ]\ndo sleep 0.05\ndone'"
-        tests = {"first": f'sh -c "{wait_for("began")} && touch tested"', "second": "test -e built"}
-        build = f"touch began && {wait_for('tested')} && sleep 0.5 && touch built"
-        self.assertEqual(self.report(tests, words=["--meanwhile", build, "p", "-R fir", "-R sec"]),
-                         (0, ["2 passed, 0 failed, 0 skipped"]))
+    def test_the_longest_program_is_listed_first_and_its_duration_is_saved(self):
+        self.report({"short": "true", "long": "sleep 1"})
+        self.assertRegex(self.output, r"seconds +program\n +\d+\.\d +long\n +\d+\.\d +short\n")
+        self.assertGreaterEqual(self.saved["long"], 1)
+        self.assertIn("e2e_api_test", self.saved)
 
-    def test_after_a_failed_build_no_stale_program_runs(self):
-        self.assertEqual(
-            self.report({"plain": "true"}, words=["--meanwhile", "false", "p", "", ""]),
-            (1, ["FAILED: the other tests did not compile: false",
-                 "1 passed, 1 failed, 0 skipped"]))
+    def test_the_programs_start_in_the_order_of_their_durations(self):
+        durations = dict(line.split("\t") for line in
+                         (HERE / "durations.tsv").read_text().splitlines()[1:])
+        longest, *_, shortest = sorted(durations, key=lambda name: -float(durations[name]))
+        self.report(dict.fromkeys([shortest, longest], "true"), words=("p", "-j2"),
+                    more=f'include("{HERE}/order.cmake")')
+        self.assertEqual(re.findall(r"Start +\d+: (\S+)", self.output), [longest, shortest])
 
-    def test_a_killed_run_resumes_with_the_tests_that_have_not_passed(self):
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        record = folder / "passed"
-        (folder / "kill.sh").write_text(  # ends report.py and ctest
-            f"until grep -q once {record}; do sleep 0.05; done\n"
-            "kill -KILL $(cut -d ' ' -f 4 /proc/$PPID/stat) $PPID\n")
-        tests = {"fails": 'sh -c "echo its output && false"', "gtest": self.SKIPPING["gtest"],
-                 "once": f"mkdir {folder}/made", "last": f"sh {folder}/kill.sh"}
-        self.assertEqual(self.report(tests, record=record)[0], -9)
-        self.assertIn("its output", self.output)
-        tests |= {"fails": "true", "last": "sh -c \"! printenv ETCDD_PASSED_TESTS\""}
-        self.assertEqual(self.report(tests, record=record), (0, [
-            "skipped: gtest A.B: no disk", "10 passed, 0 failed, 1 skipped"]))
-        del tests["gtest"]
-        self.assertEqual(self.report(dict.fromkeys(tests, "false"), record=record),
-                         (0, ["3 passed, 0 failed, 0 skipped"]))
-        self.assertEqual(self.report({}, record=record)[0], 1)
+    def failing_once(self, first_run):
+        """A Python test whose cases run these statements in its first run, and pass afterwards."""
+        script = Path(self.enterContext(tempfile.TemporaryDirectory()), "once_test.py")
+        script.write_text(ONCE.format(first_run))
+        return f'"{RUN}" {script}'
+
+    def test_a_program_that_ran_out_of_time_is_repeated_alone_and_named(self):
+        tests = {"case": self.failing_once(["raise TimeoutError"]), "plain": "true",
+                 "whole": 'sh -c "! mkdir began || sleep 60"'}
+        self.assertEqual(self.report(tests, words=("p", "-j3"), limited="whole"), (0, [
+            "ran out of time, and was repeated alone: case",
+            "ran out of time, and was repeated alone: whole", "3 passed, 0 failed, 0 skipped"]))
+
+    def test_it_is_repeated_only_once(self):
+        tests = {"hangs": 'sh -c "echo began && sleep 60"', "plain": "true"}
+        self.assertEqual(self.report(tests, limited="hangs"), (1, [
+            "ran out of time, and was repeated alone: hangs", "FAILED: hangs",
+            "1 passed, 1 failed, 0 skipped"]))
+        self.assertEqual(len(re.findall(r"Start +\d+: hangs", self.output)), 2)
+
+    def test_a_wrong_answer_is_never_repeated(self):
+        def once(text):
+            return f"sh -c \"! mkdir '{text}' || (echo '{text}' && sleep 60)\""
+        tests = {"wrong": self.failing_once(["assert False"]),
+                 "also_late": self.failing_once(["raise TimeoutError", "assert False"]),
+                 "then_hangs": self.failing_once(["assert False", "time.sleep(60)"]),
+                 "gtest": once("a.cc:1: Failure"), "simulator": once("seed 7 FAILED: lost"),
+                 "differential": once("MISMATCH: seed 7")}
+        code, lines = self.report(tests, words=("p", "-j6"),
+                                  limited="then_hangs gtest simulator differential", seconds=10)
+        self.assertEqual((code, sorted(lines[:-1])), (1, sorted(f"FAILED: {n}" for n in tests)))
 
     def test_what_checked_nothing_fails(self):
         tests = {"fails": "false", "missing": "./nothing", "empty": f'"{RUN}" empty_test.py',

@@ -20,6 +20,7 @@ import time
 import zlib
 
 import evidence
+from out_of_time import NoAnswer
 
 # The machine that runs the tests may be busy; nothing that is right takes this long.
 PATIENCE_SECONDS = 60
@@ -28,6 +29,7 @@ PATIENCE_SECONDS = 60
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 _rng = random.SystemRandom()
+_CRASHES = (-signal.SIGABRT, -signal.SIGBUS, -signal.SIGFPE, -signal.SIGILL, -signal.SIGSEGV)
 
 
 @functools.lru_cache(maxsize=20000)
@@ -188,7 +190,8 @@ class Member:
                 raise AssertionError(f"exit {self.process.returncode} before {message!r}:\n"
                                      + self.log_text())
             time.sleep(0.01)
-        raise AssertionError(f"no {message!r} within {seconds} s:\n" + self.log_text())
+        kind = NoAnswer if message == self.ready else AssertionError
+        raise kind(f"no {message!r} within {seconds} s:\n" + self.log_text())
 
     def _reconnect_clients(self):
         previous, self._served_by = self._served_by, self.process
@@ -198,6 +201,9 @@ class Member:
 
     def alive(self):
         return self.process is not None and self.process.poll() is None
+
+    def has_crashed(self):
+        return self.process is not None and self.process.poll() in _CRASHES
 
     def kill(self):
         """SIGKILL, as a crash of the process."""

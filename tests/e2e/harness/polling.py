@@ -3,10 +3,15 @@
 import time
 
 import member
+import out_of_time
 
 
 class Timeout(AssertionError):
     """What a test has waited for has not happened."""
+
+
+class _Unanswered(Timeout, out_of_time.NoAnswer):
+    """Each try has failed for lack of an answer. Any result may have been a wrong one."""
 
 
 def until(what, ask, seconds=member.PATIENCE_SECONDS, *, holds=bool, pause_seconds=0.05,
@@ -18,6 +23,7 @@ def until(what, ask, seconds=member.PATIENCE_SECONDS, *, holds=bool, pause_secon
     the text at that time.
     """
     over = member.deadline(seconds)
+    kind = _Unanswered
     while True:
         try:
             last = ask()
@@ -25,9 +31,11 @@ def until(what, ask, seconds=member.PATIENCE_SECONDS, *, holds=bool, pause_secon
                 return last
         except ignored as error:
             last = error
+        if not out_of_time.is_unanswered(last):
+            kind = Timeout
         if over():
             text = what() if callable(what) else what
-            raise Timeout(f"not within {seconds} s: {text}\nlast result: {last}")
+            raise kind(f"not within {seconds} s: {text}\nlast result: {last}")
         time.sleep(pause_seconds)
 
 

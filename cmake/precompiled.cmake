@@ -1,6 +1,6 @@
 # Reading the standard library, Abseil, protobuf and GoogleTest is the larger part of compiling a
-# file; they are read once. A source includes what it uses all the same. `make lint` checks that
-# for changed sources, and `make compile-alone` for all.
+# file; they are read once. A source includes what it uses all the same. The nightly part
+# `includes` checks that.
 option(ETCDD_PRECOMPILED "Precompile the headers that most sources include" ON)
 
 set(precompiled

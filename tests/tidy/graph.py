@@ -69,8 +69,7 @@ OURS = {
     "server/process/": ["server/base/", "server/os/memory/", "server/net/", "server/os/"],
     "server/transport/": _FLOOR + [
         "raft/", "server/consensus/transport.h", "server/http/amended_exchange.h",
-        "server/membership/legacy_answers.h", "server/membership/peer_client.h",
-        "server/membership/peer_identity.h", "server/net/"],
+        "server/membership/peer_client.h", "server/membership/peer_identity.h", "server/net/"],
     "server/client/": _FLOOR + [
         "server/config/url.h", "server/net/tls/tls_context.h", "server/net/tls/tls_socket.h",
         "server/net/tls/tls_verify.h", "server/os/"],

@@ -75,12 +75,13 @@ def checks(cache: Cache, options: argparse.Namespace, new: list[str]) -> Iterato
     sources &= set(flags)
     includes = lint_sources.scan(sources, flags, options.jobs)
     clang = Clang(cache, flags, includes, set(tracked), set(new))
-    if options.compile_all_alone:
+    if options.alone:
         yield from (partial(clang.check_alone, path) for path in sorted(sources))
         return
     yield from text_checks(cache, new, git_files("ls-files", "-co", "--exclude-standard"))
-    changed = git_files("diff", "--name-only", RELEASES.read_text("utf-8").split()[-1])
-    yield from clang.checks(sources & set(changed), sources & lint_sources.with_locks(tracked))
+    chosen = tracked if options.all else git_files(
+        "diff", "--name-only", RELEASES.read_text("utf-8").split()[-1])
+    yield from clang.checks(set(chosen), sources & lint_sources.with_locks(tracked))
 
 
 def call(check: Check) -> str:
@@ -110,7 +111,9 @@ def main() -> int:
                         help="the result of 'make compile-commands'")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
     instead = parser.add_mutually_exclusive_group()
-    instead.add_argument("--compile-all-alone", action="store_true",
+    instead.add_argument("--all", action="store_true",
+                         help="clang also reads what has not changed since the last release")
+    instead.add_argument("--alone", action="store_true",
                          help="in place of the linters, compile every source alone")
     instead.add_argument("--format", action="store_true",
                          help="in place of the linters, format the new C++ files")

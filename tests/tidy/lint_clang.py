@@ -24,31 +24,26 @@ class Clang:
     tracked: set[str]
     new: set[str]
 
-    def checks(self, changed: set[str], with_locks: set[str]) -> Iterator[Check]:
-        """The longest come first. The analysis of locks shares another parse where it can."""
-        tidied = self.new & set(self.includes)
-        for header in sorted(self.new - self._inputs(list(tidied))):
+    def checks(self, chosen: set[str], with_locks: set[str]) -> Iterator[Check]:
+        """Checks the chosen sources and headers. The analysis of locks shares clang-tidy's parse
+        where it can."""
+        tidied = chosen & self.new & set(self.includes)
+        for header in sorted(chosen & self.new - self._inputs(list(tidied))):
             if header.endswith(".h"):
-                # An older source brings the header to clang-tidy, and instantiates its templates.
+                # Another source brings the header to clang-tidy, and instantiates its templates.
                 users = [path for path, files in self.includes.items() if header in files]
                 if users:
                     tidied.add(min(users))
                 else:
                     yield partial(str, f"no source includes {header}, so no linter can read it\n")
-        locked = with_locks - tidied
         for pack in self._packs(tidied):
             yield partial(self._check_pack, self._tidy_command, pack)
-        for pack in self._packs(locked - changed):
+        for pack in self._packs(chosen & with_locks - tidied):
             yield partial(self._check_pack, self._locks_command, pack)
-        for path in sorted(changed):
-            yield partial(self.check_alone, path, path in locked)
 
-    def check_alone(self, path: str, locks: bool = False) -> str:
-        command = [*SYNTAX, *([LOCKS] if locks else []), *self.flags[path], path]
-        complaint = self.cache.run(command, self.includes[path])
-        if complaint and "-Wthread-safety" not in complaint:
-            return f"{path} does not compile alone. Include what it uses.\n{complaint}"
-        return complaint
+    def check_alone(self, path: str) -> str:
+        complaint = self.cache.run([*SYNTAX, *self.flags[path], path], self.includes[path])
+        return complaint and f"{path} does not compile alone. Include what it uses.\n{complaint}"
 
     def _packs(self, sources: set[str]) -> list[list[str]]:
         """The flags of a pack's sources differ only in the folders of headers."""

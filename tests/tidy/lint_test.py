@@ -85,7 +85,7 @@ class LintTest(unittest.TestCase):
                            **{path.relative_to(ROOT): path.read_text() for path in copied}}, "base")
         cls.origin.commit(NEW, "release")
         cls.origin.configure()
-        done, cls.cold_parses = cls.lint(cls.origin)
+        done, cls.cold_parses = cls.lint(cls.origin, "--all")
         assert done.returncode == 0, done.stdout
 
     @classmethod
@@ -105,13 +105,13 @@ class LintTest(unittest.TestCase):
         shutil.copytree(self.origin.cache, self.clone.cache)
         self.clone.configure()
 
-    def passes(self, *options, **variables):
+    def passes(self, options=("--all",), **variables):
         done, parses = self.lint(self.clone, *options, **variables)
         self.assertEqual(done.returncode, 0, done.stdout)
         return parses
 
-    def fails(self, *patterns):
-        done, _ = self.lint(self.clone)
+    def fails(self, *patterns, options=("--all",)):
+        done, _ = self.lint(self.clone, *options)
         self.assertEqual(done.returncode, 1, done.stdout)
         for pattern in patterns:
             self.assertRegex(done.stdout, pattern)
@@ -119,6 +119,15 @@ class LintTest(unittest.TestCase):
     def test_a_cold_run_parses_each_pack_once_and_a_warm_run_nothing(self):
         self.assertEqual(self.cold_parses, ["clang++", "clang-tidy"])
         self.assertEqual(self.passes(), [])
+
+    def test_by_default_clang_reads_what_has_changed_since_the_release(self):
+        shutil.rmtree(self.clone.cache)
+        self.assertEqual(self.passes([]), [])
+        for path, text, finding in (("b.cc", FINDING, "bugprone-macro-parentheses"),
+                                    ("shared.h", FINDING, "bugprone-macro-parentheses"),
+                                    ("old_locks.cc", UNLOCKED, "requires holding")):
+            self.clone.append(path, text)
+            self.fails(f"{path}:.*{finding}", options=[])
 
     def test_a_finding_in_a_header_fails_each_time(self):
         self.clone.append("shared.h", FINDING)
@@ -141,7 +150,7 @@ class LintTest(unittest.TestCase):
 
     def test_an_include_that_only_the_pack_has(self):
         self.clone.append("b.cc", "int Third() { return Shared(); }\n")
-        self.fails("b.cc does not compile alone")
+        self.fails("b.cc does not compile alone", options=["--alone"])
 
     def test_a_deleted_header(self):
         (self.clone.root / "old.h").unlink()
@@ -186,7 +195,8 @@ class LintTest(unittest.TestCase):
 
     def test_a_killed_run_keeps_only_what_has_passed(self):
         shutil.rmtree(self.clone.cache)
-        done, _ = self.lint(self.clone, BEFORE="case $0 in *++) kill -9 $PPID; exit; esac")
+        done, _ = self.lint(self.clone, "--all",
+                            BEFORE="case $0 in *++) kill -9 $PPID; exit; esac")
         self.assertEqual(done.returncode, -signal.SIGKILL)
         self.assertEqual(self.passes(), ["clang++"])
 
@@ -204,7 +214,7 @@ class LintTest(unittest.TestCase):
     def test_format_leaves_older_files_alone_and_needs_no_build(self):
         shutil.rmtree(self.clone.root / "build")
         (self.clone.root / "shared.h").write_text(NEW["shared.h"].replace("int", "int  "))
-        self.passes("--format")
+        self.passes(["--format"])
         self.clone.git("diff", "--exit-code")
 
 

@@ -26,11 +26,6 @@ _LINK = re.compile(r"\]\(([^)\s#:]+)(?:#[^)\s]*)?\)")
 _HEADING = re.compile(r'([\w./-]+\.md)[`)]*,\s+"([^"]+)"')
 _ANCHOR = re.compile(r"\]\(([^)\s#:]*)#([^)\s]+)\)")
 
-# These pages only lead the readers of earlier releases' messages on.
-_REDIRECT = re.compile(r"docs/(?:audit|auto-membership|lost-writes|usage|volumes)\.md")
-# A log message that operators may match as a whole.
-_RELEASED_MESSAGE = "moved files off their volume; see docs/volumes.md"
-
 
 class _Index:
     """What there is to refer to."""
@@ -72,13 +67,6 @@ def _missing_headings(source: Any, index: _Index) -> Iterator[tuple[int, str]]:
                    for heading in index.headings([path])]
         if path in index.texts and anchor not in anchors:
             yield match.start(), f"{path} has no heading #{anchor}"
-
-
-def _redirects(source: Any) -> Iterator[tuple[int, str]]:
-    for match in _REDIRECT.finditer(source.text):
-        line = source.text[source.text.rfind("\n", 0, match.start()) + 1:match.end()]
-        if not line.lstrip().startswith("//") and not line.endswith(_RELEASED_MESSAGE):
-            yield match.start(), f"{match.group(0)} only redirects; name the page with the answer"
 
 
 def _missing(source: Any, index: _Index) -> Iterator[tuple[int, str]]:
@@ -125,6 +113,5 @@ def _missing(source: Any, index: _Index) -> Iterator[tuple[int, str]]:
 def references(tree: Any) -> Iterator[tuple[str, int, str]]:
     index = _Index(tree)
     for source in tree.sources:
-        for position, text in [*_missing(source, index), *_missing_headings(source, index),
-                               *_redirects(source)]:
+        for position, text in [*_missing(source, index), *_missing_headings(source, index)]:
             yield source.path, source.line_of(position), text

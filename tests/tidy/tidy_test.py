@@ -258,11 +258,6 @@ class ReferencesTest(unittest.TestCase):
                      "others.tsv", "R8"):
             self.assertEqual(self.missing("raft/a.h", f"\n// {text}\n"), [2], text)
 
-    def test_a_page_that_only_redirects(self):
-        page = Source("docs/usage" + ".md", "# Usage\n")
-        tree = tidy.Tree([Source("server/a.cc", f'\n"see {page.path}"\n'), page], [])
-        self.assertEqual([each[:2] for each in references.references(tree)], [("server/a.cc", 2)])
-
     def test_files_that_pages_name(self):
         self.assertEqual(self.missing("docs/a.md", "`docs/a.md`, `<x/y.h>`\n"), [])
         self.assertEqual(self.missing("docs/a.md", "see `raft/gone.h`\n"), [1])

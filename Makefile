@@ -2,7 +2,7 @@
 
 listed = $(if $(ON_DEBIAN),$(shell packaging/packages.sh $(1)))
 PACKAGES = $(call listed,packages.txt) $(if $(BUNDLED),,$(call listed,packages-libraries.txt))
-# The upgrade tests run earlier releases, which load the system's libraries or are built with them.
+# libraries_test configures a build with the system's libraries.
 TEST_PACKAGES = $(call listed,packages-test.txt) $(call listed,packages-libraries.txt)
 # The Python tests run protoc, which needs descriptor.proto from libprotobuf-dev.
 CORE_TEST_PACKAGES = curl etcd-server libprotobuf-dev mold openssl python3-grpcio
@@ -12,8 +12,8 @@ ARM64_PACKAGES = dpkg-dev file g++-aarch64-linux-gnu libbenchmark-dev:arm64 libc
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 # How many compilers or tests run at once: one for each CPU, as far as the memory allows.
 override JOBS := $(or $(JOBS),$(shell packaging/jobs.sh))
-# How many tests of whole processes run at once.
-PROCESS_JOBS ?= $(JOBS)
+# How many tests of whole processes run at once. Each uses about half a CPU.
+PROCESS_JOBS ?= $(shell echo $$((2 * $(JOBS))))
 # ON: a compiler warning fails the build.
 WERROR ?= OFF
 # OFF: the binaries load the system's libraries, as they always do on Debian 13. Those of Debian 12
@@ -45,15 +45,11 @@ PREFIX ?= /usr/local
 # How long `make fuzz` runs each target, and which ones; none: all.
 FUZZ_SECONDS ?= 300
 FUZZ_TARGETS ?=
-# The options of `make test-robustness`; see tests/e2e/robustness/README.md.
-ROBUSTNESS ?= --seeds 1-200
 # Runs ctest, and ends with what passed, failed and was skipped.
 REPORT = python3 -B tests/report/report.py
 OF_PROCESSES = e2e|conformance|bench-smoke
-NOT_SHORT = long|docker|slow|ecosystem|mutation|guests
-# The tests that .ci/run leaves out.
-OUTSIDE_CI = sanitize test-slow test-ecosystem mutation test-in-arm64 test-robustness \
-             test-kubernetes test-dist test-guests compile-alone
+# The labels of the other tiers; see tests/e2e/CMakeLists.txt.
+NOT_SHORT = long|release|nightly
 # The plugin of today or the program of Debian 12, whichever is there.
 COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || \
             echo docker-compose) -f docker/compose.yaml
@@ -62,6 +58,10 @@ HUGE_PAGES = GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432
 # compile(preset, targets): without targets, those of the preset.
 compile = $(HUGE_PAGES) STATIC=$(STATIC) WERROR=$(WERROR) \
           cmake/build.sh $(1) -j $(JOBS) $(if $(2),--target $(2))
+define run_linters
+	@$(call compile,editor)
+	$(HUGE_PAGES) python3 -B tests/tidy/lint.py --jobs $(JOBS) $(LINT)
+endef
 # install_missing(packages): installs those that are not there.
 define install_missing
 	@[ -n '$(ON_DEBIAN)' ] || { echo 'make $(MAKECMDGOALS) needs Debian 12 or 13. On this system,' \
@@ -70,45 +70,38 @@ define install_missing
 	@packaging/install_packages.sh $(1)
 endef
 
-.PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
-.PHONY: test-kubernetes
-.PHONY: lint test-unit test-all test-long test-ecosystem deps deps-test build server release image
-.PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz reference
-.PHONY: compile-commands compile-alone sanitize-build deps-go test-outside-ci test-in-arm64
-.PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64 test-guests
-.PHONY: new-release release-files release-files-in-container github-draft lint-workflows figures
-.PHONY: test-robustness sanitize-short
+.PHONY: help run cluster compose compose-down bench sanitize format clean lint fuzz reference
+.PHONY: test test-unit test-all test-long test-arm64 test-release-files test-release-rest
+.PHONY: deps deps-test deps-go deps-dist deps-arm64 build server release image compile-commands
+.PHONY: install install-names package package-arm64 dist tarball bundle bundle-arm64
+.PHONY: new-release release-files release-files-in-container github-draft figures
 
 help:
-	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
-	@echo 'make cluster   build and start three members, data and logs in ./$(CLUSTER_DIR)'
-	@echo 'make compose   the same in Docker; make compose-down removes all of it, data too'
-	@echo 'make release   build the server and the tools, and start nothing'
-	@echo 'make install   PREFIX=$(PREFIX): programs, service, manual pages (docs/install.md)'
-	@echo 'make package   Debian packages of the same, in build/packages'
-	@echo 'make tarball   binaries for any Linux with glibc 2.34, in build/dist'
-	@echo 'make dist      the same for amd64 and arm64; needs Docker'
-	@echo 'make build     the programs and all tests, into build/release'
-	@echo 'make test-unit all unit tests and simulations, which need no other servers'
-	@echo 'make test      the core suite: raft, storage, a short simulation, real members'
-	@echo 'make test-all  the core suite, then the other short tests; needs no Docker or Go'
-	@echo 'make test-long the integration suite: Docker, etcd, earlier releases, many faults'
-	@echo 'make test-slow hours: the long forms of tests, and the commands of most manual pages'
-	@echo 'make image     the container image etcdd:$(VERSION)'
-	@echo 'make lint      the usual linters on newer files'
-	@echo 'make compile-commands  compile_commands.json with every source, for clangd'
-	@echo 'make test-kubernetes  the conformance tests of Kubernetes that need no kubelet'
-	@echo 'make test-guests  the packages and tarballs in virtual machines (tests/guests/README.md)'
-	@echo 'make test-robustness  etcd'"'"'s own checker judges histories with faults; needs root'
-	@echo 'make test-outside-ci  hours: the tests that .ci/run leaves out'
-	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
-	@echo 'make figures   hours: measure and rewrite the tables and charts of docs/performance.md'
-	@echo 'make sanitize  the fast tests under ASan and UBSan, real members under TSan'
-	@echo 'make fuzz      each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
-	@echo 'make format    format the newer C++ files'
-	@echo 'make reference rewrite the tables of conditions, flags and metrics in docs/reference'
-	@echo 'make release-files  all files that a release publishes, in build/publish; needs Docker'
-	@echo 'make new-release NEW_VERSION=X.Y.Z  hours: test, build and tag a release; never pushes'
+	@echo 'Try it'
+	@echo '  make run           build and start a member on port 2379, data in ./$(DATA_DIR)'
+	@echo '  make cluster       build and start three members, data and logs in ./$(CLUSTER_DIR)'
+	@echo '  make compose       the same in Docker; make compose-down removes all of it, data too'
+	@echo '  make test          the core suite: raft, storage, a short simulation, real members'
+	@echo 'Install it (docs/install.md)'
+	@echo '  make release       build the server and the tools, and start nothing'
+	@echo '  make install       PREFIX=$(PREFIX): programs, service, manual pages'
+	@echo '  make package       Debian packages of the same, in build/packages'
+	@echo '  make tarball       binaries for any Linux with glibc 2.34, in build/dist'
+	@echo '  make dist          the same for amd64 and arm64; needs Docker'
+	@echo '  make image         the container image etcdd:$(VERSION)'
+	@echo 'Change it (CONTRIBUTING.md); .ci/run must pass before a change lands'
+	@echo '  make build         the programs and all tests, into build/release'
+	@echo '  make test-all      the core suite, then the other short tests; needs no Docker or Go'
+	@echo '  make test-long     real members under faults, beside etcd and the previous release'
+	@echo '  make test-nightly  hours: the other tests; PARTS=NAME runs one of make nightly-parts'
+	@echo '  make sanitize      the unit tests under ASan and UBSan, real members under TSan'
+	@echo '  make fuzz          each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
+	@echo '  make lint          the linters; make format formats the newer C++ files'
+	@echo '  make reference     rewrite the tables of conditions, flags and metrics'
+	@echo '  make compile-commands  compile_commands.json with every source, for clangd'
+	@echo '  make bench         compare with Debian'"'"'s etcd (about 15 minutes)'
+	@echo '  make figures       hours: measure and rewrite the figures of docs/performance.md'
+	@echo '  make new-release NEW_VERSION=X.Y.Z  test, build and tag a release; never pushes'
 
 deps:
 	$(call install_missing,$(PACKAGES))
@@ -133,14 +126,11 @@ test: deps
 	@$(REPORT) release "-j $(PROCESS_JOBS) -L core -L '$(OF_PROCESSES)'" \
 	  "-j $(JOBS) -L core -LE '$(OF_PROCESSES)'"
 
-# Tests of processes mostly wait, so the other tests compile meanwhile. Those run afterwards,
-# because the simulator would take the CPUs from the members.
+# The simulators would take the CPUs from the members, so they run afterwards.
 test-all: deps test
 	$(call install_missing,$(TEST_PACKAGES))
-	@$(call compile,release,process_tests)
-	@$(REPORT) --meanwhile \
-	  '$(HUGE_PAGES) flock build/release.lock cmake --build build/release -j $(JOBS)' release \
-	  "-j $(PROCESS_JOBS) -L '$(OF_PROCESSES)' -LE 'core|$(NOT_SHORT)'" \
+	@$(call compile,release)
+	@$(REPORT) release "-j $(PROCESS_JOBS) -L '$(OF_PROCESSES)' -LE 'core|$(NOT_SHORT)'" \
 	  "-j $(JOBS) -LE 'core|$(OF_PROCESSES)|$(NOT_SHORT)'"
 
 test-unit: deps
@@ -149,12 +139,15 @@ test-unit: deps
 	@$(REPORT) release '-j $(JOBS) -L fast'
 
 # The linters and type checks, on files that are new since 7bcdc80.
-lint: deps-test lint-workflows
-	@$(call compile,editor)
-	$(HUGE_PAGES) python3 -B tests/tidy/lint.py --jobs $(JOBS)
+lint: deps-test deps-go
+	cd tests/tidy/actionlint && ../../go.sh tool actionlint
+	$(run_linters)
 
-sanitize sanitize-short: sanitize-build
-	@$(REPORT) $(@:sanitize%=asan-ubsan%) '-j $(JOBS)'
+# CMakePresets.json says what is built and run.
+sanitize: deps-test
+	@$(call compile,asan-ubsan)
+	@$(call compile,tsan)
+	@$(REPORT) asan-ubsan-short '-j $(JOBS)'
 	@$(REPORT) tsan '-j $(JOBS)'
 
 package: deps release
@@ -178,7 +171,7 @@ $(TOOL): $(SOURCES)
 	$(IN_CONTAINER) release
 	touch -c $(SERVER) $@
 
-test test-all test-unit lint sanitize sanitize-short:
+test test-all test-unit lint sanitize:
 	$(IN_CONTAINER) $@
 
 package:
@@ -247,16 +240,6 @@ dist: bundle
 	packaging/in_debian.sh bookworm bundle-arm64 JOBS=$(JOBS)
 	packaging/tarball.py build/dist $(BUNDLE) build/bookworm/arm64/bundle
 
-# The tarballs of `make dist`; that of arm64 under qemu.
-test-dist: dist deps-test
-	ETCDD_TARBALL=build/dist/etcdd-v$(VERSION)-linux-amd64.tar.gz tests/e2e/run.py tarball_test
-	cp build/dist/etcdd-v$(VERSION)-linux-arm64.tar.gz build/bookworm/
-	packaging/in_debian.sh bookworm test-tarball-arm64
-
-test-tarball-arm64:
-	$(call install_missing,binutils libc6-arm64-cross libgcc-s1-arm64-cross openssl python3 qemu-user)
-	ETCDD_TARBALL=build/etcdd-v$(VERSION)-linux-arm64.tar.gz tests/e2e/run.py tarball_test
-
 # build_image(tarball, more options): without a tarball, the Dockerfile builds one.
 build_image = base=$$(docker/base-image.sh) && docker build --build-arg BASE_IMAGE="$$base" \
   $(if $(1),--build-arg TARBALL=$$(echo $(1))) $(2) \
@@ -270,7 +253,7 @@ image: $(if $(ON_DEBIAN),bundle)
 	$(call build_image,$(if $(ON_DEBIAN),build/image/etcdd-*.tar.gz))
 
 new-release:
-	python3 -B packaging/new_release.py '$(NEW_VERSION)' $(OUTSIDE_CI)
+	python3 -B packaging/new_release.py '$(NEW_VERSION)'
 
 # It uses containers on Debian too, so that a maintainer and GitHub build with the same tools.
 # Docker's cache could hold packages without their security updates.
@@ -294,6 +277,23 @@ release-files-in-container: bundle package
 	packaging/tarball.py build/publish $(BUNDLE) build/arm64/bundle
 	python3 -B packaging/release_files.py build/publish build/packages/*.deb
 
+# published(architecture): makes the tests use the results of release-files.
+published = ETCDD_TARBALL=$(CURDIR)/build/publish/etcdd-v$(VERSION)-linux-$(1).tar.gz \
+            ETCDD_PACKAGES=$(CURDIR)/build/publish ETCDD_IMAGE_UNDER_TEST=etcdd:$(VERSION)
+
+# The binaries for arm64 run under qemu.
+test-release-files: build deps-go
+	$(call install_missing,binutils libc6-arm64-cross libgcc-s1-arm64-cross)
+	tests/e2e/prepare.sh release
+	docker load --input build/publish/etcdd-v$(VERSION)-image-amd64.tar.gz
+	@$(call published,amd64) $(REPORT) release '-j $(PROCESS_JOBS) -L release-files'
+	@$(call published,arm64) $(REPORT) release '-R e2e_tarball_test'
+
+# The commands of the manual, and histories with each kind of fault.
+test-release-rest: build deps-go
+	tests/e2e/prepare.sh release
+	@$(REPORT) release "-j $(PROCESS_JOBS) -L 'release-(pages|histories)'"
+
 # Uploads the results of release-files. The notes are this version's part of the changelog.
 github-draft:
 	cd build/publish && sha256sum --check --quiet SHA256SUMS
@@ -313,58 +313,17 @@ FOUND_GO = $(shell command -v go || ls /usr/local/go/bin/go 2>/dev/null)
 deps-go:
 	$(call install_missing,ca-certificates $(if $(FOUND_GO),,golang-go))
 
-# What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
 test-long: build deps-go
-	tests/e2e/prepare.sh
-	@$(REPORT) release "-j $(PROCESS_JOBS) -L 'long|docker'"
+	tests/e2e/prepare.sh long
+	@$(REPORT) release '-j $(PROCESS_JOBS) -L long'
 
 # For clangd: one command for each source, and the generated headers. It compiles nothing.
 compile-commands: deps
 	@$(call compile,editor)
 	ln -sf build/editor/compile_commands.json .
 
-lint-workflows: deps-go
-	cd tests/tidy/actionlint && ../../go.sh tool actionlint
-
-# `lint` does this only for the sources that have changed since the last release.
-compile-alone: deps-test compile-commands
-	python3 -B tests/tidy/lint.py --jobs $(JOBS) --compile-all-alone
-
-# A part that fails does not stop the others.
-test-outside-ci: build
-	$(MAKE) --no-print-directory --keep-going -j1 $(OUTSIDE_CI)
-
-# The long forms of tests, tests that depend on the machine's speed, and most pages of the manual.
-test-slow: build deps-go
-	tests/e2e/prepare.sh
-	@$(REPORT) release '-L slow'
-
-# More programs that people run on etcd; installs them.
-test-ecosystem: build deps-go
-	@$(REPORT) release '-L ecosystem'
-
-# etcd's checker must find the planted faults, and none in the server. A second run resumes.
-test-robustness: deps-test deps-go
-	@$(call compile,release,etcdd etcdd_with_failpoints faulty_disk)
-	tests/e2e/run.py planted_faults_test
-	tests/e2e/run.py robustness_test --resume $(ROBUSTNESS)
-
-# Virtual machines, one test at a time. The arm64 test reads its tarball from build/dist.
-test-guests: build package dist deps-go
-	$(call install_missing,$(call listed,packages-guests.txt))
-	@$(REPORT) release '-j 1 -L guests'
-
-# Kubernetes' conformance tests that need no kubelet, with etcd and with etcdd.
-test-kubernetes: deps-test deps-go server
-	tests/e2e/run.py tests/ecosystem/kubernetes/conformance_test.py
-
-# Breaks raft/ rule by rule: would its tests notice?
-mutation: deps-test
-	@$(call compile,release,raft_test)
-	@$(REPORT) release '--verbose -L mutation'
-
-test-in-arm64: deps-test
-	packaging/in_debian.sh bookworm test-arm64
+# Tests copy this file without the folder tests.
+-include tests/nightly.mk
 
 bench: deps-test release
 	tests/bench/compare.sh
@@ -374,11 +333,6 @@ bench: deps-test release
 # FIGURES has options, such as --sections costs; see tests/bench/figures/README.md.
 figures: deps-test deps-go release
 	$(SUDO) tests/bench/figures/figures.py $(FIGURES)
-
-# CMakePresets.json says what is built and run.
-sanitize-build: deps-test
-	@$(call compile,asan-ubsan)
-	@$(call compile,tsan)
 
 fuzz: deps-test
 	@$(call compile,fuzz)

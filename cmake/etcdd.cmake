@@ -84,7 +84,7 @@ endfunction()
 
 # The programs that the tests with the label `fast` run.
 add_custom_target(fast_tests)
-# The programs that the tests of processes run. `make test-all` builds these first.
+# The programs that the tests of processes run.
 add_custom_target(process_tests)
 # The programs that the tests with the label `core` run.
 add_custom_target(core_tests)
@@ -126,4 +126,11 @@ function(etcdd_test)
   set_property(TEST ${ARG_NAME} PROPERTY ENVIRONMENT_MODIFICATION
                AWS_EC2_METADATA_DISABLED=set:true AWS_CONTAINER_CREDENTIALS_FULL_URI=unset:
                AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=unset:)
+endfunction()
+
+# etcdd_nightly_simulation(<test> <part> <simulator> <arguments...>): begins at the seed of the run.
+function(etcdd_nightly_simulation name part simulator)
+  add_test(NAME ${name} COMMAND sh -c [[exec "$0" "$@" --seed="${ETCDD_SEED:-1}"]]
+                                $<TARGET_FILE:${simulator}> ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS nightly-${part} TIMEOUT 2700)
 endfunction()

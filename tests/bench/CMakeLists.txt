@@ -45,7 +45,8 @@ set_tests_properties(
   PROPERTIES LABELS bench-smoke TIMEOUT 300
              ENVIRONMENT "ETCDD_BINARY=$<TARGET_FILE:etcdd>;BENCH=$<TARGET_FILE:etcdd-bench>")
 # It needs root, loop devices and the I/O controller of cgroups.
-set_property(TEST bench_smoke_write_window APPEND PROPERTY LABELS slow)
+set_property(TEST bench_smoke_write_window APPEND PROPERTY LABELS nightly-speed)
+set_property(TEST bench_smoke_write_window PROPERTY RUN_SERIAL ON)
 
 add_test(NAME figures_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/figures/figures_test.py)
 set_tests_properties(figures_test PROPERTIES LABELS fast TIMEOUT 120)

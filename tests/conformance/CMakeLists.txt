@@ -24,8 +24,9 @@ conformance_script(standby_differential_test differential.py 300 --standby --see
 conformance_script(standby_auth_differential_test auth_differential.py 300 --standby --seeds 3)
 conformance_script(standby_client_library_test client_library.py 120 --standby)
 set_property(TEST differential_test auth_differential_test members_differential_test
-                  standby_differential_test standby_auth_differential_test
+             APPEND PROPERTY LABELS long nightly-seeds)
+set_property(TEST standby_differential_test standby_auth_differential_test
                   standby_client_library_test
-             APPEND PROPERTY LABELS long)
+             APPEND PROPERTY LABELS nightly-api)
 
 etcdd_core_suite(TESTS error_vectors_test hash_vectors_test PROGRAMS etcdd)

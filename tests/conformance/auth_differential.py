@@ -425,7 +425,7 @@ def main():
     parser.add_argument("--trace", action="store_true", help="print every request")
     arguments = parser.parse_args()
     reference_path = members.reference_or_skip()
-    seeds = [arguments.seed] if arguments.seed is not None else range(1, arguments.seeds + 1)
+    seeds = members.seeds_of_run(arguments.seeds) if arguments.seed is None else [arguments.seed]
     flags = ["--bcrypt-cost=4"]
     with members.Server("etcd", reference_path, flags).start() as reference, \
             arguments.kind("etcdd", arguments.etcdd, flags).start() as ours:

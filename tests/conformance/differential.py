@@ -3,7 +3,7 @@
     /usr/bin/python3 -B differential.py --etcdd BINARY [--seeds 20] [--requests 500]
     /usr/bin/python3 -B differential.py --etcdd BINARY --seed 7 [--stop-at 123] [--trace]
 
-The first form runs seeds 1..N; the second one seed, to look at a mismatch again. Every seed starts
+The first form runs N seeds; the second one seed, to look at a mismatch again. Every seed starts
 two fresh one-member clusters. A mismatch prints seed, number of the request, the request and both
 answers, and is the end with exit code 1. Exit code 77: there is nothing to compare with.
 """
@@ -213,7 +213,7 @@ def main():
     parser.add_argument("--keep-going", action="store_true", help="run the seeds after a mismatch")
     arguments = parser.parse_args()
     reference_path = members.reference_or_skip()
-    seeds = [arguments.seed] if arguments.seed is not None else range(1, arguments.seeds + 1)
+    seeds = members.seeds_of_run(arguments.seeds) if arguments.seed is None else [arguments.seed]
     requests = arguments.stop_at or arguments.requests
     failed = []
     # The next pair starts while the present one works.

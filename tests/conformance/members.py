@@ -9,10 +9,15 @@ import time
 
 import wire
 import member
+import seeds
 
 # ctest counts this exit code as skipped.
 EXIT_SKIPPED = 77
 _REFERENCE_VERSION = "3.4.23"
+
+
+def seeds_of_run(count):
+    return range(seeds.choose(), seeds.choose() + count)
 
 
 def reference_or_skip():

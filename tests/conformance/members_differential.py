@@ -419,7 +419,7 @@ def main():
     arguments = parser.parse_args()
     members.reference_or_skip()
     os.environ["ETCDD_BINARY"] = arguments.etcdd
-    seeds = [arguments.seed] if arguments.seed is not None else range(1, arguments.seeds + 1)
+    seeds = members.seeds_of_run(arguments.seeds) if arguments.seed is None else [arguments.seed]
     sides = []
     changes = 0
     try:

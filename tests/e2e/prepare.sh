@@ -1,9 +1,14 @@
 #!/bin/bash
-# prepare.sh: builds and fetches what the tests with the labels long, docker and slow need, so that
-# no test waits for a compiler. It needs `make deps-test deps-go`, but no build of etcdd, and takes
-# seconds when all is there.
+# prepare.sh long|release|nightly: builds and fetches what the tests of that tier need, so that no
+# compiler runs beside a test. A tier needs all that the one before it needs. This takes `make
+# deps-test deps-go`, but no build of etcdd, and seconds when all is there.
 set -euo pipefail
 
+tier=${1:-}
+if ! [[ $tier =~ ^(long|release|nightly)$ ]]; then
+  echo "usage: prepare.sh long|release|nightly" >&2
+  exit 2
+fi
 cd "$(dirname "$0")"
 root=$(cd ../.. && pwd)
 # A second run waits for the first.
@@ -19,31 +24,33 @@ image() {
     --file "$root/docker/Dockerfile" --tag etcdd-runtime "$root"
 }
 
-# The tools come first, because their builds also give the server.
-./build_released.sh dd0a5ec8 etcddutl
-./build_released.sh 1bfefc37 etcddutl
-./build_released.sh 74b16e77 etcddutl
-mapfile -t commits <testdata/released_commits.txt
-for commit in "${commits[@]}"; do
-  ./build_released.sh "$commit"
-done
+./build_released.sh etcddutl
+./build_released.sh etcdd
 # One after the other: each finds the packages that it shares with the others in Go's cache.
-for release in 3.7.4 3.6.17 3.6.4 3.5.36; do
-  ./build_etcd.sh "$release"
-done
+./build_etcd.sh 3.7.4
 ./build_etcd.sh 3.7.4 etcdctl
-# Fills Go's cache for the etcdctl of the tarball.
-(cd "$root/packaging/etcdctl" && "$root/tests/go.sh" build -o /dev/null go.etcd.io/etcd/etcdctl/v3)
+../bench/etcd37.sh counter
+robustness/checker/build.sh
+[ "$tier" != long ] || exit 0
+
+./build_etcd.sh 3.6.4
 ./build_etcd.sh 3.6.4 etcdutl
 ./build_etcd.sh 3.7.4 etcdutl
+# Fills Go's cache for the etcdctl of the tarball.
+(cd "$root/packaging/etcdctl" && "$root/tests/go.sh" build -o /dev/null go.etcd.io/etcd/etcdctl/v3)
+# Without Docker its tests say that they are skipped.
+if docker info >/dev/null 2>&1; then
+  "$root/docker/base-image.sh"
+fi
+[ "$tier" != release ] || exit 0
+
+for release in 3.7.0 3.7.1 3.6.17 3.5.36; do
+  ./build_etcd.sh "$release"
+done
 ../bench/etcd37.sh clients
-../bench/etcd37.sh counter
 ./build_versitygw.sh
 otlp_collector/build.sh
-robustness/checker/build.sh
 ../chart/render/build.sh
-(cd ../ecosystem && python3 -B -c 'import ground; print(ground.go_test_program("kubernetes"))')
-# Without Docker its tests say that they are skipped.
 if docker info >/dev/null 2>&1; then
   image
 fi

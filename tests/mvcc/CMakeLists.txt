@@ -47,6 +47,8 @@ etcdd_test(OPTIMISED NAME mvcc_store_property_test
   SOURCES store_property_test.cc store_model.cc
   DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_backend etcdd_rocks_backend etcdd_test_support
   TIMEOUT 900)
+add_test(NAME mvcc_store_model_fresh_seeds COMMAND mvcc_store_property_test)
+set_tests_properties(mvcc_store_model_fresh_seeds PROPERTIES LABELS nightly-simulators TIMEOUT 900)
 foreach(seed 1 2 3)
   add_test(NAME mvcc_store_model_seed_${seed} COMMAND mvcc_store_property_test)
   set_tests_properties(mvcc_store_model_seed_${seed}

@@ -558,11 +558,11 @@ class ModelRun : private RandomRequests {
   bool sweeps_by_name_ = false;
 };
 
-// Seeds vary from run to run unless one is given.
+// The nightly run has a fresh ETCDD_SEED.
 uint64_t FirstSeed() {
   const char* given = std::getenv("ETCDD_MVCC_SEED");
-  return given != nullptr ? std::strtoull(given, nullptr, 10)
-                          : base::NewSystemRandom()->Uniform(1000000000);
+  if (given == nullptr) given = std::getenv("ETCDD_SEED");
+  return given != nullptr ? std::strtoull(given, nullptr, 10) : 1;
 }
 int Rounds(int rounds) { return std::getenv("ETCDD_MVCC_SEED") != nullptr ? 1 : rounds; }
 

@@ -43,18 +43,17 @@ etcdd_test(
   DEPENDS etcdd_raft_support etcdd_raft etcdd_base etcdd_heap_use)
 
 # The randomized cluster at length, see simulation_test.cc. raft_test itself runs a few seeds only.
-# raft_simulation(name seeds first_seed elections_min steps_min)
-function(raft_simulation name seeds first_seed elections_min steps_min)
-  add_test(NAME ${name} COMMAND raft_test --gtest_filter=RandomCluster.*
-           WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-  set_tests_properties(${name} PROPERTIES ENVIRONMENT
-    "ETCDD_RAFT_SEEDS=${seeds};ETCDD_RAFT_FIRST_SEED=${first_seed};\
-ETCDD_RAFT_ELECTIONS_MIN=${elections_min};ETCDD_RAFT_STEPS_MIN=${steps_min}")
-endfunction()
-raft_simulation(raft_simulation 1300 1 20000 2000000)
+add_test(NAME raft_simulation
+         COMMAND env ETCDD_RAFT_SEEDS=1300 ETCDD_RAFT_FIRST_SEED=1 ETCDD_RAFT_ELECTIONS_MIN=20000
+                 ETCDD_RAFT_STEPS_MIN=2000000 $<TARGET_FILE:raft_test>
+                 --gtest_filter=RandomCluster.*)
 set_tests_properties(raft_simulation PROPERTIES LABELS simulation TIMEOUT 600)
-raft_simulation(raft_simulation_night 20000 1000001 300000 100000000)
-set_tests_properties(raft_simulation_night PROPERTIES LABELS "slow;nightly" TIMEOUT 7200)
+add_test(NAME raft_simulation_night
+         COMMAND sh -c [[exec env ETCDD_RAFT_FIRST_SEED="${ETCDD_SEED:-1}" "$@"]] sh
+                 ETCDD_RAFT_SEEDS=20000 ETCDD_RAFT_ELECTIONS_MIN=300000
+                 ETCDD_RAFT_STEPS_MIN=100000000 $<TARGET_FILE:raft_test>
+                 --gtest_filter=RandomCluster.*)
+set_tests_properties(raft_simulation_night PROPERTIES LABELS nightly-simulators TIMEOUT 2700)
 
 add_test(NAME raft_rules_check COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/rules_check.py)
 set_tests_properties(raft_rules_check PROPERTIES LABELS fast TIMEOUT 60)

@@ -149,6 +149,7 @@ endif()
 add_test(NAME sim_seeds COMMAND etcdd_sim --seed=1 ${seeds} --jobs=2)
 set_tests_properties(sim_seeds PROPERTIES LABELS fast TIMEOUT 900 PROCESSORS 2)
 add_dependencies(fast_tests etcdd_sim)
+etcdd_nightly_simulation(sim_fresh_seeds simulators etcdd_sim --seeds=3000)
 add_test(NAME sim_first_seeds COMMAND etcdd_sim --seed=1 --seeds=30)
 set_tests_properties(sim_first_seeds PROPERTIES TIMEOUT 900)
 etcdd_core_suite(TESTS sim_first_seeds PROGRAMS etcdd_sim)
@@ -159,9 +160,9 @@ foreach(name anonymous-read deep-txn empty-password learners-replay lease-gone l
   add_test(NAME sim_finds_${name}
            COMMAND python3 -B planted/plant.py ${PROJECT_BINARY_DIR} planted/${name}.patch
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(sim_finds_${name} PROPERTIES LABELS long TIMEOUT 900)
+  set_tests_properties(sim_finds_${name} PROPERTIES LABELS nightly-planted TIMEOUT 900)
 endforeach()
-# CI does not plant the faults of the other simulators, but their patches must follow the sources.
+# CI plants no fault, but the patches of all simulators must follow the sources.
 add_test(NAME sim_patches_apply COMMAND python3 -B planted/plant.py check
          WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
 set_tests_properties(sim_patches_apply PROPERTIES TIMEOUT 60)

@@ -86,7 +86,7 @@ class OwnCollector(Collector):
 
 
 class RealCollector(Collector):
-    """Decodes with OpenTelemetry's Go module. Its first use builds it: label `long`."""
+    """Decodes with OpenTelemetry's Go module. Its first use builds it."""
 
     def __init__(self, port: int) -> None:
         super().__init__()

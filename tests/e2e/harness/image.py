@@ -46,7 +46,11 @@ def base(release=RELEASE):
 
 def build(tag):
     """Makes the image that users get, from the tarball under test. Raises AssertionError without a
-    base image. The second tag keeps all layers in Docker's cache for the next test."""
+    base image. The second tag keeps all layers in Docker's cache for the next test.
+    ETCDD_IMAGE_UNDER_TEST names a finished image to use instead."""
+    if finished := os.environ.get("ETCDD_IMAGE_UNDER_TEST"):
+        run("docker", "tag", finished, tag)
+        return
     with tempfile.TemporaryDirectory(prefix="etcdd-image-") as context:
         shutil.copytree(ROOT / "docker", f"{context}/docker")
         shutil.copy(tarball.path(), f"{context}/etcdd.tar.gz")

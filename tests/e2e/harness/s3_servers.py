@@ -1,6 +1,6 @@
 """Servers of S3 on loopback. Give a program `server.environment()` and `server.url()`:
 
-    server = s3_servers.Versity()      # a real one; its first use builds it: label `long`
+    server = s3_servers.Versity()      # a real one; its first use builds it
     server = s3_mock.S3Mock()          # ours, with faults
     self.addCleanup(server.stop)
     member = self.member("--backup-url", server.url())

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 import image
-import member
+import packages
 
 
 class LintianTest(unittest.TestCase):
@@ -16,15 +16,14 @@ class LintianTest(unittest.TestCase):
         scratch = tempfile.TemporaryDirectory(prefix="etcdd-packages-")
         cls.addClassCleanup(scratch.cleanup)
         cls.folder = pathlib.Path(scratch.name)
-        build = pathlib.Path(member.etcdd_binary()).parents[2]
-        image.run("cpack", "--config", build / "CPackConfig.cmake", "-B", cls.folder)
+        packages.write(cls.folder)
 
     def test_no_error(self):
-        packages = list(self.folder.glob("*.deb"))
-        self.assertEqual(len(packages), 2)
+        files = list(self.folder.glob("*.deb"))
+        self.assertEqual(len(files), 2)
         # The packages hold the tarball's binaries, which contain their libraries on purpose.
         image.run("lintian", "--no-override", "--suppress-tags", "embedded-library", "--fail-on",
-                  "error", *packages)
+                  "error", *files)
 
     def test_the_manual_is_whole_and_its_links_work(self):
         image.run("dpkg-deb", "--extract", *self.folder.glob("etcdd_*.deb"), self.folder / "root")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """`make new-release` on a scratch repository. Its tests and builds are scripts that record their
-calls, since the real ones take hours."""
+calls, since the real ones take over an hour."""
 
 import os
 import pathlib
@@ -10,7 +10,7 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-STEPS = ["ci", "slow", "guests", "first", "second", "sample"]
+STEPS = ["ci", "sanitize", "release-files", "test-release-files", "test-release-rest", "sample"]
 PAGE = "tar -xzf etcdd-v{0}-linux-amd64.tar.gz\nrun etcdd:{0}\netcdd 4.5.6 lacks it\netcdd:4.5.67\n"
 FILES = {
     ".gitignore": "/build/\n",
@@ -25,16 +25,15 @@ FILES = {
     "tests/e2e/run.py": '#!/bin/sh -e\nstep sample\ncp "$ETCDD_BINARY" "$2"\n',
     ".ci/run": "#!/bin/sh\nstep ci\n",
     "bin/step": '#!/bin/sh\necho "$1" >>"$CALLS"\n[ "$1" != "$FAILING" ]\n',
-    "Makefile": """NAME = build/publish/etcdd-$(RELEASE_TAG)-linux
-slow guests:
-\ttest -d "$$(dirname "$$ETCDD_PASSED_TESTS")"
+    "Makefile": """NAME = etcdd-$(RELEASE_TAG)-linux-amd64
+sanitize test-release-files test-release-rest:
+\ttest "$$CI" = true
 \tstep $@
 release-files:
-\tstep $(notdir $(CURDIR))
-\tmkdir -p build/publish
-\tgit describe --tags --exact-match >build/etcdd
-\ttar --mtime=@0 -czf $(NAME)-amd64.tar.gz build/etcdd
-\techo $(if $(UNEQUAL),$(CURDIR)) >$(NAME)-arm64.tar.gz
+\tstep $@
+\tmkdir -p build/publish build/$(NAME)
+\tgit describe --tags --exact-match >build/$(NAME)/etcdd
+\ttar -czf build/publish/$(NAME).tar.gz -C build $(NAME)
 """,
 }
 
@@ -70,8 +69,7 @@ class NewReleaseTest(unittest.TestCase):
         """Returns the steps that ran."""
         self.calls.write_text("")
         done = subprocess.run(
-            ["make", "--file", ROOT / "Makefile", "new-release", f"NEW_VERSION={version}",
-             "OUTSIDE_CI=slow guests"],
+            ["make", "--file", ROOT / "Makefile", "new-release", f"NEW_VERSION={version}"],
             cwd=self.clone, env=self.env | variables, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode != 0, bool(error), done.stderr)
         self.assertIn(error, done.stderr)
@@ -92,35 +90,16 @@ class NewReleaseTest(unittest.TestCase):
                          ["1a2b3c4d", short])
         self.assertEqual(self.git("show", f"{testdata}/{short}.tar.xz"), "v4.6.0\n")
         self.assertEqual(self.git("ls-remote", "origin"), "")
+        self.assertEqual(self.release(error="released already"), [])
 
-    def test_it_resumes_at_the_step_that_failed(self):
-        for step, ran in (("ci", "ci"), ("slow", "ci slow guests"), ("first", "slow first"),
-                          ("second", "first second"), ("sample", "second sample")):
+    def test_a_failed_step_leaves_no_tag_and_the_next_run_has_all_steps(self):
+        for number, step in enumerate(STEPS, 1):
+            self.assertEqual(self.release(error="failed", FAILING=step), STEPS[:number])
             self.assertEqual(self.git("tag"), "")
-            self.assertEqual(self.release(error="failed", FAILING=step), ran.split())
-        self.assertEqual(self.release(), ["sample"])
-        self.assertEqual(self.release(), [])
-        self.assertEqual(self.git("rev-list", "--count", "HEAD"), "3\n")
-
-    def test_a_new_commit_repeats_all_steps(self):
-        self.release(error="failed", FAILING="second")
         self.commit("LICENSE", "fixed")
         self.assertEqual(self.release(), STEPS)
         self.assertEqual(self.git("show", "v4.6.0:LICENSE"), "fixed")
-
-    def test_a_mend_of_tests_or_documents_repeats_only_the_failed_part(self):
-        self.release(error="'make slow' failed", FAILING="slow")
-        self.commit("tests/new_test.py", "mended")
-        self.assertEqual(self.release(error="failed", FAILING="second"), ["slow", *STEPS[3:5]])
-        self.assertEqual((self.clone / "build/new-release/test/tests/new_test.py").read_text(),
-                         "mended")
-        self.commit("README.md", "mended")
-        self.assertEqual(self.release(), STEPS[3:])  # the release's files hold the manual
-
-    def test_builds_that_differ_get_no_tag(self):
-        self.release(error="not reproducible", UNEQUAL="yes")
-        self.release(error="not reproducible")
-        self.assertEqual(self.git("tag"), "")
+        self.assertEqual(self.git("log", "--format=%s").count("Release 4.6.0"), 1)
 
     def test_a_patch_release_adds_no_row(self):
         self.release("4.5.7")

@@ -14,6 +14,7 @@ import backup_case
 import case
 import image
 import member
+import packages
 import released
 import systemd_container
 import tarball
@@ -25,8 +26,7 @@ class PackageTest(case.ClusterTest):
     def setUpClass(cls):
         cls.folder = tempfile.mkdtemp(prefix="etcdd-packages-")
         cls.addClassCleanup(shutil.rmtree, cls.folder)
-        build = pathlib.Path(member.etcdd_binary()).parents[2]
-        image.run("cpack", "--config", str(build / "CPackConfig.cmake"), "-B", cls.folder)
+        packages.write(cls.folder)
         for path in pathlib.Path(cls.folder).glob("*.deb"):
             path.rename(path.with_name(re.sub("_.*", ".deb", path.name)))
         cls.make_older()

@@ -14,6 +14,7 @@ import grpc
 import api
 import image
 import member
+import packages
 import systemd_container
 from archived import await_archived, listed_by
 from checked_writer import CheckedWriter
@@ -49,7 +50,7 @@ class RestoreOverSshTest(unittest.TestCase):
         cls.shared = pathlib.Path(tempfile.mkdtemp(prefix="etcdd-ssh-"))
         cls.addClassCleanup(shutil.rmtree, cls.shared)
         cls.shared.chmod(0o755)
-        image.run("cpack", "--config", cls.build / "CPackConfig.cmake", "-B", cls.shared)
+        packages.write(cls.shared)
         cls.name = "etcdd-test-" + uuid.uuid4().hex[:8]
         cls.addClassCleanup(image.remove, cls.name)
         try:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""How the tarball is made, and that its binaries take over from earlier releases."""
+"""How the tarball is made."""
 
 import json
 import os
@@ -11,16 +11,14 @@ import tempfile
 import unittest
 
 import backup_case
-import case
 import image
 import member
-import released
 import tarball
 
 _BINARIES = ("etcd", "etcdctl", "etcdd", "etcddutl", "etcdutl")
 
 
-class TarballBuildTest(case.ProcessesTest):
+class TarballBuildTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.unpacked = tarball.unpack(cls.enterClassContext(tempfile.TemporaryDirectory()))
@@ -93,24 +91,6 @@ class TarballBuildTest(case.ProcessesTest):
                       (self.unpacked / "etcdd").read_bytes())
         self.assertEqual([name for name, each in parts.items() if "debian-12" in each["purl"]],
                          ["gcc-12"])
-
-    def test_data_of_all_earlier_releases_opens(self):
-        image.run(tarball.ROOT / "tests/e2e/run.py", "released_test", env={
-            **os.environ, "ETCDD_BINARY": self.unpacked / "etcdd",
-            "ETCDDUTL_BINARY": self.unpacked / "etcddutl"})
-
-    def test_a_cluster_of_the_previous_release_upgrades_member_by_member(self):
-        old = released.program()
-        members = self.started(3, kind=lambda: member.Member(program=old)).members
-        for m in members:
-            self.put_somewhere(members, m.name.encode(), b"before its upgrade")
-            self.assertEqual(m.terminate(), 0)
-            m.program = str(self.unpacked / "etcdd")
-            m.start()
-        self.put_somewhere(members, b"all", b"upgraded")
-        self.same_hashes(members)
-        for m in members:
-            self.assertEqual(self.clients[m].get(b"\0", range_end=b"\0").count, 4)
 
 
 if __name__ == "__main__":

@@ -4,6 +4,6 @@ foreach(name static_pod chart)
                                             ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(
     guests_${name}_test
-    PROPERTIES LABELS guests SKIP_RETURN_CODE 77 TIMEOUT 7200 ENVIRONMENT
+    PROPERTIES LABELS nightly-guests-${name} SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT
                "ETCDD_BINARY=$<TARGET_FILE:etcdd>;ETCDDUTL_BINARY=$<TARGET_FILE:etcddutl>")
 endforeach()

@@ -7,13 +7,12 @@ if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
   set(seeds 20)  # qemu is slow, and so is code that is not optimised
 endif()
 add_test(NAME sim_auto_seeds COMMAND etcdd_auto_sim --seeds=${seeds})
-# It starts first: at the end of a run, it would leave processors idle.
-set_tests_properties(sim_auto_seeds PROPERTIES LABELS fast TIMEOUT 900 COST 100)
+set_tests_properties(sim_auto_seeds PROPERTIES LABELS fast TIMEOUT 900)
 math(EXPR seeds "${seeds} / 20")
 add_test(NAME sim_sites_seeds COMMAND etcdd_auto_sim --sites --seeds=${seeds})
 set_tests_properties(sim_sites_seeds PROPERTIES LABELS fast TIMEOUT 900)
-add_test(NAME sim_sites_slow COMMAND etcdd_auto_sim --sites --seeds=1000)
-set_tests_properties(sim_sites_slow PROPERTIES LABELS slow TIMEOUT 3600)
+etcdd_nightly_simulation(sim_auto_fresh_seeds simulators etcdd_auto_sim --seeds=4000)
+etcdd_nightly_simulation(sim_sites_fresh_seeds simulators etcdd_auto_sim --sites --seeds=1000)
 add_dependencies(fast_tests etcdd_auto_sim)
 
 foreach(name any-token archive-ignored no-call-back removed-returns restored-as-founded
@@ -21,5 +20,5 @@ foreach(name any-token archive-ignored no-call-back removed-returns restored-as-
   add_test(NAME sim_auto_finds_${name}
            COMMAND python3 -B ../planted/plant.py ${PROJECT_BINARY_DIR} planted/${name}.patch
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(sim_auto_finds_${name} PROPERTIES LABELS slow TIMEOUT 900)
+  set_tests_properties(sim_auto_finds_${name} PROPERTIES LABELS nightly-planted TIMEOUT 900)
 endforeach()

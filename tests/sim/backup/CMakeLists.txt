@@ -13,12 +13,11 @@ endif()
 add_test(NAME sim_backup_seeds COMMAND etcdd_backup_sim --seeds=${seeds})
 set_tests_properties(sim_backup_seeds PROPERTIES LABELS fast TIMEOUT 900)
 add_dependencies(fast_tests etcdd_backup_sim)
-add_test(NAME sim_backup_many_seeds COMMAND etcdd_backup_sim --seeds=1000)
-set_tests_properties(sim_backup_many_seeds PROPERTIES LABELS slow TIMEOUT 3600)
+etcdd_nightly_simulation(sim_backup_fresh_seeds simulators etcdd_backup_sim --seeds=1000)
 
 foreach(name backlog-dropped clock-step copy-continues log-not-read newest-timeline other-key)
   add_test(NAME sim_backup_finds_${name}
            COMMAND python3 -B ../planted/plant.py ${PROJECT_BINARY_DIR} planted/${name}.patch
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(sim_backup_finds_${name} PROPERTIES LABELS slow TIMEOUT 900)
+  set_tests_properties(sim_backup_finds_${name} PROPERTIES LABELS nightly-planted TIMEOUT 900)
 endforeach()

@@ -30,9 +30,8 @@ if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
 endif()
 add_test(NAME sim_operator_seeds COMMAND etcdd_operator_sim ${search})
 set_tests_properties(sim_operator_stories sim_operator_seeds PROPERTIES LABELS fast TIMEOUT 900)
-set_tests_properties(sim_operator_seeds PROPERTIES COST 100)
-add_test(NAME sim_operator_slow COMMAND etcdd_operator_sim --depth=2 --seeds=20000)
-set_tests_properties(sim_operator_slow PROPERTIES LABELS slow TIMEOUT 3600)
+etcdd_nightly_simulation(sim_operator_fresh_seeds stories etcdd_operator_sim
+                         --depth=2 --seeds=20000)
 
 # Seven has no factor in common with the numbers of fates and orders, so the part has some of each.
 set(shards 7)
@@ -41,13 +40,12 @@ if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
 endif()
 add_test(NAME sim_operator_combinations
          COMMAND etcdd_operator_sim --combinations --shards=${shards})
-set_tests_properties(sim_operator_combinations PROPERTIES LABELS fast TIMEOUT 900 COST 100)
-add_test(NAME sim_operator_all_combinations COMMAND etcdd_operator_sim --combinations)
-set_tests_properties(sim_operator_all_combinations PROPERTIES LABELS slow TIMEOUT 3600)
+set_tests_properties(sim_operator_combinations PROPERTIES LABELS fast TIMEOUT 900)
+etcdd_nightly_simulation(sim_operator_all_combinations stories etcdd_operator_sim --combinations)
 
 foreach(name empty-serves restore-yields stranger-stops)
   add_test(NAME sim_operator_finds_${name}
            COMMAND python3 -B ../planted/plant.py ${PROJECT_BINARY_DIR} planted/${name}.patch
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(sim_operator_finds_${name} PROPERTIES LABELS slow TIMEOUT 1800)
+  set_tests_properties(sim_operator_finds_${name} PROPERTIES LABELS nightly-planted TIMEOUT 1800)
 endforeach()

@@ -13,7 +13,6 @@ import uuid
 import backup_case
 import case
 import image
-import member
 import packages
 import released
 import systemd_container

@@ -5,6 +5,7 @@
 
 import json
 import os
+import pathlib
 import subprocess
 import sys
 import tarfile
@@ -35,6 +36,33 @@ def hash_of(data_dir):
                          check=True, capture_output=True, text=True)
     reply = json.loads(run.stdout)
     return reply["hash"], reply["hashRevision"]
+
+
+def _crc32c(text):
+    crc = 0xffffffff
+    for byte in text.encode():
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+    return crc ^ 0xffffffff
+
+
+def make_original(data_dir, member_name="default"):
+    """A member sees that an unpacked directory is a copy, and begins a new timeline. After this it
+    takes the directory for the one that wrote the archive, as in an upgrade. The fingerprint is
+    that of server/backup/archive/local_record.cc."""
+    record = pathlib.Path(data_dir, "member/snap/etcdd.timeline")
+    if not record.exists():  # etcdd 0.3 has none
+        return
+    inode, seconds, nanoseconds = subprocess.check_output(
+        ["stat", "--format=%i.%.9W", record.parent], text=True,
+        env={**os.environ, "LC_ALL": "C"}).split(".")
+    machine = pathlib.Path("/etc/machine-id")
+    machine_id = machine.read_text("ascii") if machine.exists() else ""
+    fields = record.read_text("ascii").partition(" ")[2].split("-")
+    fields[5] = str(_crc32c(f"{inode} {seconds} {int(nanoseconds)} {machine_id}{member_name}"))
+    text = "-".join(fields)
+    record.write_text(f"{_crc32c(text):08x} {text}", "ascii")
 
 
 def write(path):

@@ -1,25 +1,25 @@
-"""Changes of leader beside a member of etcd or of etcdd 0.2. Writes through this release are
-proposed again, and that other program must not let their first attempt in as well."""
+"""Changes of leader beside a member of etcd. Writes through etcdd are proposed again, and etcd must
+not let their first attempt in as well."""
 
 import unittest
 
 import api
 import mixed_case
-import released
 from leader_case import LeaderCase
 
 
 class MixedLeaderTest(LeaderCase):
 
     def renew_through(self, follower):
-        """The other program takes no batch of keepalives."""
+        """etcd takes no batch of keepalives."""
         client = self.clients[follower]
         expected = [(client.grant(600).ID, 600), (7, 0)] * 300
         replies = client.LeaseKeepAlive(
             (api.LeaseKeepAliveRequest(ID=lease) for lease, _ in expected), timeout=60)
         self.assertEqual([(reply.ID, reply.TTL) for reply in replies], expected)
 
-    def move_and_kill(self, program):
+    def test_beside_etcd(self):
+        program = mixed_case.program(mixed_case.MixedCase.release)
         self.start(places=[{"program": program}, {}, {}])
         other, *ours = self.members
         self.write_through(ours)
@@ -31,15 +31,12 @@ class MixedLeaderTest(LeaderCase):
         self.await_writes()
         other.start()
         self.expect_each_write_once()
-        # The other program knows no failover, and its vote is needed.
+        # etcd knows no failover, and its vote is needed.
         self.write_through(ours[1:])
         self.move_to(ours[0])
         self.await_writes()
         ours[0].kill()
         self.expect_each_write_once()
-
-    def test_beside_etcd(self):
-        self.move_and_kill(mixed_case.program(mixed_case.MixedCase.release))
 
     def test_the_leader_is_removed_and_etcd_takes_over(self):
         etcd = {"program": mixed_case.program(mixed_case.MixedCase.release)}
@@ -49,9 +46,6 @@ class MixedLeaderTest(LeaderCase):
         self.clients[self.leader].MemberRemove(
             api.message("MemberRemoveRequest")(ID=self.id_of(self.leader)), timeout=30)
         self.assertEqual(self.leader.wait(), 0)
-
-    def test_beside_the_first_release(self):
-        self.move_and_kill(released.program("6f185a9"))
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
-"""The same log gives the same data: with other flags, when etcd wrote it, and when a released
-etcdd did.
+"""The same log gives the same data: with other flags, when etcd wrote it, and when etcdd 0.2
+did.
 
 Exit code 77: etcd cannot be built here (build_etcd.sh).
 """
@@ -127,40 +127,15 @@ class MixedLogTest(MixedCase):
         ours.start()
         self.assertEqual(self.keys(ours), (3, []))
 
-    def test_what_the_first_release_refused_stays_refused(self):
+    def test_what_0_2_refused_stays_refused(self):
+        """That member was killed. Its WAL has a second learner, and the revocation of a lease with
+        an old token. It refused both."""
+        facts = released.unpack("6f185a9-refusals", self.scratch)
         m = self.member(*self.flags, "--strict-reconfig-check=false",
-                        program=released.program("6f185a9"))
-        client = self.client(m.start())
-        self.add_learner(client, 2)
-        self.assert_code(grpc.StatusCode.FAILED_PRECONDITION, "too many learner",
-                         self.add_learner, client, 3)
-        logins.turn_on(client)
-        self.assert_code(grpc.StatusCode.INVALID_ARGUMENT, "revision of auth store is old",
-                         self.revoke_with_old_token, m, 1)
-        before = self.listed(self.root(m))
-        m.kill()
-        m.program = member.etcdd_binary()
-        m.start()
+                        data_dir=os.path.join(self.scratch, "a")).start()
         self.assertEqual(self.keys(m), (2, [b"leased"]))
-        self.assertEqual(self.listed(self.root(m)), before)
-
-    def test_beside_the_first_release(self):
-        cluster = self.cluster(2, *self.ticks, *self.flags)
-        old, new = cluster.members
-        old.program = released.program("6f185a9")
-        cluster.start()
-        client = self.client(new)
-
-        def refused():
-            call = client.channel.unary_unary("/etcdserverpb.KV/Txn").future(
-                deep_txn.nested(51, deep_txn.delete(b"none", b"")), timeout=20)
-            return "6f185a9" in (call.details() or "")
-        self.until("it knows the other's release", refused)
-        deep_txn.send(client, deep_txn.nested(50, deep_txn.put(b"deep", b"v")))
-        logins.turn_on(client)
-        self.revoke_with_old_token(new, 1)
-        self.assertEqual(self.keys(old), (4, [b"deep"]))
-        self.assertEqual(self.keys(new), (4, [b"deep"]))
+        self.assertEqual([[one.ID, one.isLearner] for one in self.listed(self.root(m))],
+                         facts["members"])
 
 
 if __name__ == "__main__":

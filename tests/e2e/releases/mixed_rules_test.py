@@ -21,7 +21,6 @@ import archived
 import logins
 import member
 import mixed_case
-import released
 from chaos_case import STEADY_TICKS
 from doctor_case import utl
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
@@ -116,13 +115,12 @@ class MixedRulesTest(MixedCase):
         imported = utl("import", "--data-dir", aside, "--to", os.path.join(second.scratch, "new"))
         self.assertEqual(imported.returncode, 0, imported.stderr)
 
-    def failed_over_without_its_archive(self, program):
+    def failed_over_without_its_archive(self):
         """The backup has begun beside etcd. Returns the stopped survivor, another, and the URL."""
         *old, third = self.etcd("3.7.4")
         url = f"file://{third.scratch}/archive"
         for at, m in enumerate(old):
             old[at] = self.stopped_for_etcdd(m)
-            old[at].program = program
             old[at].args += ["--backup-url", url]
             self.serving([old[at].launch()])
         first, second = old
@@ -142,17 +140,8 @@ class MixedRulesTest(MixedCase):
                                 revision)
         return revision
 
-    def test_an_upgrade_continues_a_timeline_that_1_4_has_not_left(self):
-        first, _, url = self.failed_over_without_its_archive(released.program("74b16e77"))
-        for first.program in first.program, member.etcdd_binary():
-            self.serving([first.launch()])
-            self.archived_put(first, url)
-            first.terminate()
-        listed = json.loads(utl("backup", "list", url, "-w", "json").stdout)
-        self.assertEqual(len(listed["timelines"]), 1)
-
     def test_failovers_leave_a_timeline_that_began_beside_etcd(self):
-        first, second, url = self.failed_over_without_its_archive(member.etcdd_binary())
+        first, second, url = self.failed_over_without_its_archive()
         self.serving([first.launch()])
         revision = self.archived_put(first, url)
         first.kill()

@@ -1,5 +1,5 @@
-"""Beside etcd and released versions: they catch up from the log that a member keeps by default, and
-the hashes of compactions of a large store are theirs.
+"""Beside etcd and the previous release: they catch up from the log that a member keeps by default,
+and the hashes of compactions of a large store are theirs.
 
 Exit code 77: etcd cannot be built here (build_etcd.sh).
 """
@@ -59,8 +59,7 @@ class MixedUpkeepTest(MixedCase):
         return "applied snapshot" in away.messages()
 
     def test_every_release_catches_up_from_the_log(self):
-        for program in (member.etcdd_binary(), mixed_case.program(self.release),
-                        released.program("6f185a9"), released.program("d82ae20")):
+        for program in member.etcdd_binary(), mixed_case.program(self.release), released.program():
             with self.subTest(program):
                 self.assertFalse(self.gets_a_snapshot(program))
 
@@ -69,8 +68,7 @@ class MixedUpkeepTest(MixedCase):
             self.gets_a_snapshot(member.etcdd_binary(), "--snapshot-catchup-entries", "5000"))
 
     def test_a_leader_that_checks_compactions_gets_their_hashes(self):
-        for program in (mixed_case.program(self.release), released.program("d82ae20"),
-                        member.etcdd_binary()):
+        for program in mixed_case.program(self.release), released.program(), member.etcdd_binary():
             with self.subTest(program):
                 self.check_compactions(self.filled([program, member.etcdd_binary()], *_CHECK))
 

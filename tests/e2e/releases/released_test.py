@@ -7,14 +7,13 @@ such a data directory.
 
 import json
 import pathlib
-import tarfile
 import tempfile
 import unittest
 
 import grpc
 
 import released
-from sample import hash_of
+from sample import hash_of, make_original
 from usage_case import UsageCase
 
 
@@ -23,9 +22,7 @@ class SampleCase(UsageCase):
     def unpack(self, name):
         """Returns the folder of the sample, and its facts."""
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="etcdd-e2e-")))
-        with tarfile.open(released.sample(name)) as archive:
-            archive.extractall(folder)
-        return folder, json.loads((folder / "expected.json").read_text("utf-8"))
+        return folder, released.unpack(name, folder)
 
 
 class DirectoriesTest(SampleCase):
@@ -48,8 +45,7 @@ class DirectoriesTest(SampleCase):
 class FeaturesTest(SampleCase):
     """A member with a full quota, an encrypted archive and an audit log."""
 
-    commit = "d82ae20"
-    detects_copy = False
+    commit = None
 
     def setUp(self):
         self.folder, expected = self.unpack(f"{self.commit}-features")
@@ -72,10 +68,10 @@ class FeaturesTest(SampleCase):
                          self.full_prefix.encode() + b"more", b"")
         self.assertEqual(m.errors(), [])
 
-    def restored(self, revision, *flags):
+    def restored(self, revision):
         data_dir = self.path(f"restored-{revision}")
         self.utl("backup", "restore", self.url, "--key-file", self.key, "--revision", str(revision),
-                 "--keep-revision", "--data-dir", data_dir, *flags)
+                 "--keep-revision", "--data-dir", data_dir)
         return self.member(data_dir=data_dir).start()
 
     def test_the_directory(self):
@@ -105,6 +101,7 @@ class FeaturesTest(SampleCase):
         verify = "audit", "verify", str(self.audit_log), "--hash", json.loads(lines[-1])["hash"]
         self.assertIn(f"whole: seq 1 to {len(lines)} ", self.utl(*verify))
 
+        make_original(self.data_dir)
         m = self.member("--backup-url", self.url, "--backup-key-file", self.key,
                         "--audit-log-path", str(self.audit_log), data_dir=self.data_dir).start()
         revision = self.client(m).put(b"after", b"the upgrade").header.revision
@@ -114,39 +111,27 @@ class FeaturesTest(SampleCase):
             return any(span["to"]["revision"] == revision
                        for span in found[-1]["restorable"]) and found
         timelines = self.until("the archive has the put", shipped)
-        self.assertEqual(len(timelines), 1 + self.detects_copy)
+        self.assertEqual(len(timelines), 1)
         self.assertEqual([(span["from"]["revision"], span["to"]["revision"])
-                          for span in timelines[0]["restorable"]],
-                         [(1, self.last if self.detects_copy else revision)])
+                          for span in timelines[0]["restorable"]], [(1, revision)])
         self.assertEqual(m.errors(), [])
         self.assertEqual(m.terminate(), 0)
 
         self.assertIn("whole: seq 1 to ", self.utl(*verify))
         self.assertIn('"keys":["after"]', self.audit_log.read_text("utf-8"))
-        again = self.restored(revision, "--timeline", timelines[-1]["name"])
+        again = self.restored(revision)
         self.check_member(again, revision)
         self.assertEqual(self.client(again).value(b"after"), b"the upgrade")
 
 
-class FeaturesOfRelease100Test(FeaturesTest):
-    commit = "a89db85f"
-    detects_copy = True  # so the unpacked directory begins a timeline
-
-
-class FeaturesOfRelease110Test(FeaturesOfRelease100Test):
-    commit = "af3e69cc"
-
-
-class FeaturesOfRelease120Test(FeaturesOfRelease100Test):
-    commit = "dd0a5ec8"
-
-
-class FeaturesOfRelease130Test(FeaturesOfRelease100Test):
-    commit = "1bfefc37"
-
-
-class FeaturesOfRelease140Test(FeaturesOfRelease100Test):
-    commit = "74b16e77"
+def load_tests(loader, _found, _pattern):
+    """FeaturesTest runs for each release that has such a sample."""
+    commits = [commit for commit in released.COMMITS
+               if released.sample(f"{commit}-features").exists()]
+    assert commits, "testdata/ has no sample with features"
+    cases = [type(f"FeaturesOf_{commit}", (FeaturesTest,), {"commit": commit})
+             for commit in commits]
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, [DirectoriesTest, *cases]))
 
 
 if __name__ == "__main__":

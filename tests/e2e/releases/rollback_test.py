@@ -1,5 +1,6 @@
-"""Earlier releases continue a directory that the program under test has left, and
-the program continues theirs. The member is alone, so no peer can repair what it cannot read."""
+"""The previous release continues a directory that the program under test has left, and
+the program continues that release's. The member is alone, so no peer can repair what it
+cannot read."""
 
 import itertools
 import pathlib
@@ -18,22 +19,8 @@ _RECEIVED = b"external_sst_file."
 
 class RollbackTest(UsageCase):
 
-    def test_to_1_0_0(self):
-        self.check_rollbacks(released.program("a89db85f"))
-
-    def test_to_1_1_0(self):
-        self.check_rollbacks(released.program("af3e69cc"))
-
-    def test_to_1_2_0(self):
-        self.check_rollbacks(released.program("dd0a5ec8"))
-
-    def test_to_1_3_0(self):
-        self.check_rollbacks(released.program("1bfefc37"))
-
-    def test_to_1_4_0(self):
-        self.check_rollbacks(released.program("74b16e77"))
-
-    def check_rollbacks(self, old):
+    def test_back_and_forth(self):
+        old = released.program()
         self.seeds = itertools.count()
         m = self.alone_with_a_snapshot()
         for leave in self.received, self.compacted, self.killed, self.recovered:

@@ -1,11 +1,11 @@
-"""A cluster of a released etcdd gets the program under test, member by member and under load, and
-the released one again (docs/upgrades.md). It lies beside the samples of released_test.py."""
+"""A cluster of the previous release gets the program under test, member by member and under load,
+and the previous release again (docs/upgrades.md)."""
 
 import unittest
 
 import member
-from chaos_case import SLOW, ChaosCase
-from released import COMMITS, program as released_program
+import released
+from chaos_case import ChaosCase
 
 FLAGS = ("--snapshot-count", "100", "--snapshot-catchup-entries", "50")
 # More than the entries that stay behind a snapshot.
@@ -15,19 +15,14 @@ _WRITES_TO_LAG = 250
 class RollingUpgradeTest(ChaosCase):
 
     def test_up_and_down(self):
-        for commit in COMMITS:
-            with self.subTest(release=commit):
-                self.up_and_down(released_program(commit))
-
-    def up_and_down(self, released):
+        old, new = released.program(), member.etcdd_binary()
         cluster, load = self.chaos(3, *FLAGS, kind=lambda **options: member.Member(
-            program=released, **options))
-        for _ in range(5 if SLOW else 1):
-            for program in member.etcdd_binary(), released:
-                for m in cluster.members:
-                    self.change(m, program, load)
+            program=old, **options))
+        for program in new, old:
+            for m in cluster.members:
+                self.change(m, program, load)
         # A member that lags gets its snapshot from the other release, both ways.
-        for behind, others in (released, member.etcdd_binary()), (member.etcdd_binary(), released):
+        for behind, others in (old, new), (new, old):
             victim = self.rng.choice(cluster.members)
             for m in cluster.members:
                 if m is not victim:

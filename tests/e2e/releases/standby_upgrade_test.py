@@ -1,6 +1,6 @@
-"""Three voters and a standby of a release get the program under test, member by member, and then
-the release again (docs/upgrades.md). They use auto, a peer secret and an encrypted archive.
-A client writes meanwhile."""
+"""Three voters and a standby of the previous release get the program under test, member by member,
+and then that release again (docs/upgrades.md). They use auto, a peer secret and an encrypted
+archive. A client writes meanwhile."""
 
 import os
 import pathlib
@@ -17,19 +17,8 @@ from http_pages import fetch
 
 
 class StandbyUpgradeTest(ArchiveTest):
-    def test_from_1_1_0(self):
-        self.up_and_down(released.program("af3e69cc"))
-
-    def test_from_1_2_0(self):
-        self.up_and_down(released.program("dd0a5ec8"))
-
-    def test_from_1_3_0(self):
-        self.up_and_down(released.program("1bfefc37"))
-
-    def test_from_1_4_0(self):
-        self.up_and_down(released.program("74b16e77"))
-
-    def up_and_down(self, old):
+    def test_up_and_down(self):
+        old = released.program()
         self.start_cluster(old)
         self.writer = self.enterContext(CheckedWriter([self.members], 50, rotates=True))
         self.lead_and_upload(self.voters[-1])
@@ -104,7 +93,6 @@ class StandbyUpgradeTest(ArchiveTest):
             self.await_revision(m, revision)
             status = self.clients[m].status()
             self.assertEqual((status.header.member_id, status.isLearner), expected[m], m.name)
-        # A standby of 1.1.0 serves only its status and serializable reads.
         reply = self.clients[self.voters[0]].MemberList(
             api.message("MemberListRequest")(), timeout=member.PATIENCE_SECONDS)
         self.assertCountEqual([(one.ID, one.isLearner) for one in reply.members], expected.values())

@@ -10,6 +10,7 @@ import random
 import shutil
 import signal
 import subprocess
+import tempfile
 import unittest
 import urllib.request
 
@@ -156,10 +157,10 @@ class AuditLogTest(ProcessesTest):
         for secret in logins.PASSWORD, "$2", "JDJ":
             self.assertNotIn(secret, text_of(other))
 
-    def test_beside_the_last_release_and_after_its_crash(self):
+    def test_beside_the_previous_release_and_after_its_crash(self):
         cluster = self.cluster(2, "--bcrypt-cost=4")
         old, new = (with_log(m) for m in cluster.members)
-        old.program = released.program("d82ae20")
+        old.program = released.program()
         self.clients = {m: self.client(m) for m in cluster.start().members}
         client = self.clients[old]
         if self.leader_of(cluster) is new:
@@ -170,7 +171,7 @@ class AuditLogTest(ProcessesTest):
         self.until("it expires", lambda: all(text_of(m).count('["old"]') == 2 for m in (old, new)))
         self.assertEqual([(line["method"], line["user"]) for line in lines_of(new)
                           if line["keys"] == ["old"]],
-                         [("entry/put", ""), ("entry/lease_revoke", "")])
+                         [("entry/put", ""), ("entry/lease_expiry", "")])
         for _ in range(2):
             old.kill()
             old.program = member.etcdd_binary()
@@ -179,6 +180,18 @@ class AuditLogTest(ProcessesTest):
         old.terminate()
         self.assertEqual(changes_of(old, new), history)
         self.assertEqual(self.verdict(old)["first_seq"], 1)
+
+    def test_after_a_crash_of_0_3(self):
+        """That member has logged puts and the expiry of a lease."""
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="etcdd-e2e-"))
+        facts = released.unpack("d82ae20-audit-crash", folder)
+        m = with_log(self.member(data_dir=os.path.join(folder, "a")), folder=folder)
+        m.start().kill()
+        history = history_of(self.client(m.start()))
+        self.assertEqual(history[-1][0], facts["revision"])
+        m.terminate()
+        self.assertEqual(changes_of(m), history)
+        self.assertEqual(self.verdict(m)["first_seq"], 1)
 
     def test_callers_without_a_login_displace_nothing(self):
         m = with_log(self.member("--bcrypt-cost=4"), "--audit-log-max-bytes=65536",

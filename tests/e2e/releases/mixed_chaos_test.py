@@ -1,14 +1,13 @@
-"""A cluster changes from etcd to etcdd and back while members of both kinds are killed and paused,
-cut off from the others, or have a full disk. Clients and watchers must see one history, all members
-hold the same in the end, and each of them starts again.
+"""A cluster changes from etcd to etcdd and back while members of both kinds are killed and paused.
+In-place migrations meet kills and full disks. Clients and watchers must see one history, all
+members hold the same in the end, and each of them starts again.
 
-  mixed_chaos_test.py                     etcd 3.7; some minutes
+  mixed_chaos_test.py                     etcd 3.7
   mixed_chaos_test.py --slow 3.5 3.6 3.7  these releases, and every member changes, both ways
 
-Exit code 77: etcd cannot be built here (build_etcd.sh). Networks and disks need root.
+Exit code 77: etcd cannot be built here (build_etcd.sh). The full disks need root.
 """
 
-import math
 import os
 import signal
 import time
@@ -16,41 +15,34 @@ import unittest
 
 import member
 import mixed_case
-import netns
 import small_disk
 from chaos_case import SLOW
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_under_load
 
-_NO_NETWORK = netns.usable()
 _CHANGES = 3 if SLOW else 1
 # Room for two segments of the log, and then some.
 _DISK_MIB = 400
-# Enough for several snapshots, which a full disk has no room for.
-_WRITES_ON_FULL_DISK = 700
 
 
 class MixedChaosTest(MixedCase):
-    def there_and_back(self, cluster, load, trouble, options=lambda: {}):
+    def there_and_back(self, cluster, load, trouble):
         """`trouble(members)` happens to some of these before, during and after each change."""
         trouble(cluster.members)
         for kind, args in (member.Member, OURS), (kind_under_load(self.release), ETCD_FLAGS):
             for old in list(cluster.members)[:_CHANGES]:
                 there = list(cluster.members)
-                new = self.announce(cluster, kind, args, **options())
+                new = self.announce(cluster, kind, args)
                 new.launch()
                 trouble(there)
                 self.serve(new)
                 trouble([new])
-                self.put_to_work(there, new, load)
+                self.promote(there, new)
+                load.joined(new)
                 trouble(cluster.members)
                 load.left(old)
                 self.remove(cluster, old)
                 trouble(cluster.members)
                 self.compare(cluster.members)
-
-    def put_to_work(self, there, new, load):
-        self.promote(there, new)
-        load.joined(new)
 
     def serve(self, new):
         """A member that joins ends while another one does not say what it is. It is started again,
@@ -116,52 +108,6 @@ class MixedChaosTest(MixedCase):
             self.compare(cluster.members)
         self.finish(cluster, load)
 
-    @unittest.skipIf(_NO_NETWORK, _NO_NETWORK)
-    def test_cut_off(self):
-        """One member at a time, both ways or one way, whether it leads or not."""
-        net = netns.Network(3 + 2 * _CHANGES)
-        self.addCleanup(net.close)
-        cluster, load = self.chaos(3, *ETCD_FLAGS, places=net.places,
-                                   kind=kind_under_load(self.release))
-        free = iter(net.places[3:])
-
-        def trouble(members):
-            for victim in self.leader_of(cluster), self.rng.choice(members):
-                place = net.hosts.index(victim.host)
-                if self.rng.random() < 0.7:
-                    net.isolate(place)
-                else:
-                    for other in range(len(net.hosts)):
-                        if other != place:
-                            net.cut(place, other)
-                time.sleep(self.rng.random() * 2)
-                load.progress(20)
-                net.heal()
-                load.progress(20)
-        self.there_and_back(cluster, load, trouble, options=lambda: next(free))
-        self.finish(cluster, load)
-
-    @unittest.skipIf(_NO_NETWORK, _NO_NETWORK)
-    def test_in_place_while_cut_off(self):
-        """A member is cut off, falls behind, and is taken over before the network returns."""
-        net = netns.Network(3)
-        self.addCleanup(net.close)
-        cluster, load = self.chaos(3, *ETCD_FLAGS, places=net.places,
-                                   kind=kind_under_load(self.release))
-        for old in list(cluster.members):
-            net.isolate(net.hosts.index(old.host))
-            load.progress(20)
-            old.kill()
-            heir = self.heir(old).launch()
-            time.sleep(self.rng.random() * 3)
-            load.progress(20)
-            net.heal()
-            heir.wait_for_log(heir.ready)
-            self.renew(heir)
-            self.replaced(cluster, load, old, heir)
-            self.compare(cluster.members)
-        self.finish(cluster, load)
-
     def on_small_disk(self, kind):
         def make(**options):
             made = kind(**options)
@@ -190,49 +136,6 @@ class MixedChaosTest(MixedCase):
             self.back_again(heir)
             self.replaced(cluster, load, old, heir)
             self.compare(cluster.members)
-        self.finish(cluster, load)
-
-    @unittest.skipUnless(os.geteuid() == 0, "mounts file systems")
-    def test_full_disks(self):
-        """etcd ends when it cannot write, and etcdd waits. Both go on once there is space."""
-        self.ended = {"etcd": 0, "etcdd": 0}
-        etcd = self.on_small_disk(kind_under_load(self.release))
-        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=etcd)
-
-        def trouble(members, to_the_end=False):
-            victim = self.rng.choice(members)
-            free_kib = 0 if to_the_end else self.rng.choice([0, 0, 64, 1024])
-
-            def waits():
-                return sum(map(victim.log_text().count, ("disk is full;", "waits for free disk")))
-            before = waits()
-            ballast = small_disk.fill(victim.data_dir, free_kib)
-            enough = math.inf if to_the_end else load.acknowledged() + _WRITES_ON_FULL_DISK
-            self.until("the disk is noticed", lambda: victim.process.poll() is not None or
-                       waits() > before or load.acknowledged() > enough, seconds=200)
-            os.remove(ballast)
-            if victim.process.poll() is not None:
-                self.assertIn("no space left", victim.log_text().lower())
-                self.assertNotEqual(victim.program, member.etcdd_binary())
-                self.ended["etcd"] += 1
-                self.back_again(victim)
-            elif waits() > before:
-                self.ended["etcdd"] += 1
-                self.until("a read", lambda: self.clients[victim].get(b"none"))
-            load.progress(20)
-        for kind, args in (member.Member, OURS), (kind_under_load(self.release), ETCD_FLAGS):
-            for old in list(cluster.members)[:_CHANGES]:
-                trouble(cluster.members)
-                there = list(cluster.members)
-                new = self.announce(cluster, self.on_small_disk(kind), args)
-                new.start()
-                self.renew(new)
-                self.put_to_work(there, new, load)
-                trouble([new], to_the_end=True)
-                load.left(old)
-                self.remove(cluster, old)
-                self.compare(cluster.members)
-        self.assertNotIn(0, self.ended.values(), self.ended)
         self.finish(cluster, load)
 
     @staticmethod

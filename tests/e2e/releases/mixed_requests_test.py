@@ -214,9 +214,11 @@ class MixedRequestsTest(MixedCase):
     # --- comparing
 
     def ask_all(self, request, members, leases=None):
-        """The same answer from each. One that differs counts once it stays: leases end meanwhile,
-        and a member may be a moment behind. `leases`: those that existed when one member refused
-        this write. If one has ended since, the write may succeed."""
+        """The same answer from each. Keys that differ at one revision fail at once, and so does a
+        stale read. Another difference counts once it stays: leases end meanwhile, and a member may
+        be a moment behind. `leases`: those that existed when one member refused this write. If one
+        has ended since, the write may succeed."""
+        difference = "no answer"
         for pause in 0, 0.1, 0.5, 1, 2:
             if pause:
                 time.sleep(pause)
@@ -228,6 +230,12 @@ class MixedRequestsTest(MixedCase):
             else:
                 calls = [self.wires[m].start(request.name, request.body, login) for m in members]
                 answers = [call.answer() for call in calls]
+            if request.name == "Range" and not request.body.serializable:
+                for m, answer in zip(members, answers):
+                    if answer.ok:
+                        self.assertGreaterEqual(answer.reply.header.revision,
+                                                self.source.store.revision,
+                                                f"a stale read at {m.name}: {request}")
             if any(word in answer.text for answer in answers for word in _PASSING):
                 continue
             granted = [] if request.reads_only() else [a.reply for a in answers if a.ok]
@@ -241,6 +249,9 @@ class MixedRequestsTest(MixedCase):
                 if (any("lease" in answer.text for answer in answers) or
                         self.has_lease_expired(leases, request)):
                     return answers[0]
+                break
+            if request.name in ("Range", "Txn") and all(answer.ok for answer in answers) and len(
+                    {answer.reply.header.revision for answer in answers}) == 1:
                 break
         self.fail(f"{request}{difference}")
 

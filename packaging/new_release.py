@@ -43,16 +43,19 @@ def make_clone(commit: str, tag: str) -> None:
 def test_and_build(tag: str) -> None:
     # As in CI, a warning or an unexpected skip is a failure.
     strict = ["CI=true", "WERROR=ON"]
+    # The build containers have their compiler cache there. So the release trusts no older cache,
+    # and its files reuse the objects that CI has tested.
+    cache = f"CCACHE_DIR={CLONE}/build/bookworm/ccache"
     minutes = []
     try:
         for command in ([".ci/run"],
                         ["make", "sanitize", *strict],
-                        ["make", "release-files", f"RELEASE_TAG={tag}"],
+                        ["make", "release-files", f"RELEASE_TAG={tag}", "WERROR=ON"],
                         ["make", "test-release-files", *strict],
                         ["make", "test-release-rest", *strict]):
             print(f"== {shlex.join(command)} in {CLONE}", flush=True)
             start = time.monotonic()
-            subprocess.run(["env", "-u", "ETCDD_SEED", *command], cwd=CLONE, check=True)
+            subprocess.run(["env", "-u", "ETCDD_SEED", cache, *command], cwd=CLONE, check=True)
             minutes.append(f"{(time.monotonic() - start) / 60:8.1f}  {' '.join(command[:2])}")
     finally:
         print("", " minutes  step of the release", *minutes, sep="\n", flush=True)

@@ -6,7 +6,6 @@
 #include <cstdio>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/terminal.h"
 
@@ -19,14 +18,6 @@ constexpr auto kWarningKindNames = std::to_array<std::string_view>(
      "revision_may_repeat", "old_revision_unknown", "needs_same_bump", "needs_new_archive"});
 static_assert(kWarningKindNames.size() ==
               static_cast<size_t>(RestoreWarning::Kind::kNeedsNewArchive) + 1);
-
-// These are the words of etcddutl 1.3.0 and 1.4.0, which send no kinds.
-RestoreWarning::Kind KindInOlderRelease(const std::string& text) {
-  using enum RestoreWarning::Kind;
-  if (absl::StrContains(text, "new --backup-url")) return kNeedsNewArchive;
-  if (absl::StrContains(text, "Restore every member with")) return kNeedsSameBump;
-  return absl::StrContains(text, "give a higher --raise-to") ? kOldRevisionUnknown : kUnknown;
-}
 
 }  // namespace
 
@@ -54,9 +45,7 @@ std::string WarningsAsJsonFields(const RestoreWarnings& warnings) {
 RestoreWarning ParseRestoreWarning(std::string_view kind_name, std::string text) {
   RestoreWarning warning{.text = std::move(text)};
   const auto* const name = std::ranges::find(kWarningKindNames, kind_name);
-  if (kind_name.empty()) {
-    warning.kind = KindInOlderRelease(warning.text);
-  } else if (name != kWarningKindNames.end()) {
+  if (name != kWarningKindNames.end()) {
     warning.kind = static_cast<RestoreWarning::Kind>(name - kWarningKindNames.begin());
   }
   return warning;

@@ -40,7 +40,6 @@ void PrintRestoreWarnings(const RestoreWarnings& warnings);
 // The fields `warnings` and `warningKinds`, whose lists have the same order.
 std::string WarningsAsJsonFields(const RestoreWarnings& warnings);
 
-// `kind_name` is empty if the JSON has no `warningKinds`.
 RestoreWarning ParseRestoreWarning(std::string_view kind_name, std::string text);
 
 }  // namespace etcdd::utl

@@ -26,7 +26,7 @@ void AddMigrateCluster(CLI::App& app, std::function<absl::Status()>& run);
 void AddResizeCommand(CLI::App& app, std::function<absl::Status()>& run);
 // `failover`: makes a stopped member the only voter of its cluster (docs/sites.md).
 void AddFailoverCommand(CLI::App& app, std::function<absl::Status()>& run);
-// `set-aside`: empties a stopped member's directory, and keeps its files (docs/volumes.md).
+// `set-aside`: empties a stopped member's directory, and keeps its files.
 void AddSetAsideCommand(CLI::App& app, std::function<absl::Status()>& run);
 // `top`: who and what loads a running cluster.
 void AddTopCommand(CLI::App& app, std::function<absl::Status()>& run);

@@ -195,20 +195,18 @@ bool HasEmptyKey(RequestKind kind, const ParsedRequest& request) {
 absl::StatusOr<LogBody> BodyForLog(RequestKind kind, std::string_view body) {
   const Kind* const known = Find(kind);
   if (known == nullptr) return NotForTheLog(kind);
-  std::optional<int> depth = known->plain.DepthOf(body);
   std::optional<std::string> rewritten;
   const bool may_hold_text = kind > RequestKind::kLeaseCheckpoint;
-  if (!depth || may_hold_text) {
+  if (may_hold_text || !known->plain.DepthOf(body)) {
     rewritten = Rewritten(kind, *known, body);
-    depth = rewritten ? known->plain.DepthOf(*rewritten) : std::nullopt;
-    if (!depth) return NotForTheLog(kind);
+    if (!rewritten || !known->plain.DepthOf(*rewritten)) return NotForTheLog(kind);
     if (IsAboutTheCluster(kind)) rewritten.reset();
   }
   // ReadRequest reads every plain Txn, and would build it a second time.
   if (kind != RequestKind::kTxn && !ReadRequest(kind, rewritten ? *rewritten : body)) {
     return NotForTheLog(kind);
   }
-  return LogBody{std::move(rewritten), *depth};
+  return LogBody{std::move(rewritten)};
 }
 
 absl::Status UnreadableEntry(uint64_t index, uint64_t term, std::string_view what) {

@@ -54,7 +54,6 @@ bool HasEmptyKey(RequestKind kind, const ParsedRequest& request);
 
 struct LogBody {
   std::optional<std::string> rewritten;  // nullopt: the body goes into the log as it is
-  int depth = 0;                         // as proto::kDepthMax counts it
 };
 // Returns the bytes to propose for `body`, so that ReadRequest and etcd parse the request that this
 // member validated. etcd up to 3.6 crashes on a field of the wrong wire type, and takes the last of

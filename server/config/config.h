@@ -100,7 +100,7 @@ struct DiscoveryConfig {
   bool UsesDns() const { return !srv_domain.empty(); }
 };
 
-// See docs/audit.md.
+// See docs/reference/audit-log.md.
 struct AuditLogConfig {
   std::string path;  // empty: no audit log
   uint64_t file_bytes_max = 100 << 20;

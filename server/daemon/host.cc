@@ -15,7 +15,7 @@
 #include "server/daemon/tls.h"
 #include "server/http/response.h"
 #include "server/member/etcd_server.h"
-#include "server/membership/legacy_answers.h"
+#include "server/membership/waiting_answers.h"
 #include "server/net/tls/tls_stream.h"
 #include "server/process/signals.h"
 

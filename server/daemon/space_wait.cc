@@ -10,7 +10,7 @@
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/probe_server.h"
-#include "server/membership/legacy_answers.h"
+#include "server/membership/waiting_answers.h"
 #include "server/process/signals.h"
 
 namespace etcdd::server {

@@ -1,7 +1,7 @@
 #pragma once
 
 // Chooses where a member keeps files that it moves out of the way instead of deleting them, such as
-// member.removed (docs/volumes.md).
+// member.removed.
 //
 // Blocks.
 

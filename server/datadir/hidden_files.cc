@@ -39,7 +39,7 @@ absl::Status CheckNoHiddenFiles(base::FileSystem& fs, const DataDir& dir) {
     const std::string kept = absl::StrCat(dir.root(), "/", kKeptMemberName, "/", name);
     if (base::IsVolume(fs, kept)) {
       ETCDD_LOG(kWarn,
-                "an in-place migration has moved files off their volume; see docs/volumes.md",
+                "an in-place migration has moved files off their volume; see docs/upgrades.md",
                 {{"path", path}, {"volume", kept}});
     }
     if (!base::IsVolume(fs, path)) continue;
@@ -52,7 +52,7 @@ absl::Status CheckNoHiddenFiles(base::FileSystem& fs, const DataDir& dir) {
         "the volume at ", path, " holds etcd's files from before the in-place migration. An ",
         "earlier release wrote this member's files into the directory beneath that mount point. ",
         "Nothing was changed. Unmount ", path, " and start the member again ",
-        "(docs/reference/early-releases.md, \"A volume that an earlier release left behind\"). ",
+        "(docs/upgrades.md, \"A volume that an earlier release left behind\"). ",
         "Only if nothing is beneath it, delete ", dir.EtcdLogEndFile()));
   }
   return absl::OkStatus();

@@ -5,7 +5,7 @@
 // Earlier releases renamed `member` to member.etcd in an in-place migration. A volume mounted at
 // member/wal or member/snap moved with it, and the member wrote to the parent disk instead. Once
 // the volume is mounted at its usual place again, etcd's old files hide the member's
-// (docs/volumes.md).
+// (docs/upgrades.md).
 //
 // Blocks.
 

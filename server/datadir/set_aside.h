@@ -1,6 +1,6 @@
 #pragma once
 
-// Moves the files of a stopped member out of the way, and keeps them (docs/volumes.md). Mount
+// Moves the files of a stopped member out of the way, and keeps them. Mount
 // points, symbolic links and the operator's own files stay where they are.
 //
 // Blocks.

@@ -41,10 +41,6 @@ constexpr char kProtobuf[] = "application/protobuf";
 constexpr char kClusterIdHeader[] = "X-Etcd-Cluster-ID";
 // Requests about leases and members are a few bytes.
 constexpr size_t kRequestBytesMax = 64 << 10;
-// etcdd 6f185a9 names neither its cluster nor its id, so it may be a copy or a removed member. It
-// writes this text into its log.
-constexpr char kAskerIsTooOld[] =
-    "this release of etcdd cannot prove which member it is. Upgrade it, and it repairs itself";
 
 net::Http1Response Ok(const char* type, std::string body) {
   net::Http1Response response;
@@ -95,8 +91,7 @@ void PeerPages::Serve(Exchange exchange) const {
                            path == server::kStorageHealthPath || path == server::kIdentityPath ||
                            path == server::kVitalsPath;
   const bool is_replacement = path == server::kRejoinPath || path == server::kJoinPath;
-  const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" || is_replacement ||
-                       path == "/etcdd/own-version";
+  const bool is_help = path == "/etcdd/image" || is_replacement || path == "/etcdd/own-version";
   if (!is_lease && !is_promotion && !is_question && !is_help) return exchange->Respond(NotFound());
   const char* const allowed = is_question ? "GET" : "POST";
   if (method != allowed) return exchange->Respond(MethodNotAllowed(allowed));
@@ -123,7 +118,6 @@ void PeerPages::Serve(Exchange exchange) const {
     return exchange->Respond(ErrorText(413, "request body too large"));
   }
   if (path == "/etcdd/image") return ServeImageRequest(std::move(exchange));
-  if (path == "/etcdd/replace") return exchange->Respond(ErrorText(503, kAskerIsTooOld));
   if (is_replacement) return ServeReplacement(std::move(exchange));
   if (path == "/etcdd/own-version") return ServeOwnVersion(std::move(exchange));
   if (path == "/leases") return ServeLeaseRenewal(std::move(exchange));

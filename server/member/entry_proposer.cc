@@ -42,7 +42,7 @@ ProposalId EntryProposer::Propose(RequestKind kind, std::string_view body, Done 
   const absl::StatusOr<apply::LogBody> for_log = apply::BodyForLog(kind, body);
   if (!for_log.ok()) return refuse(for_log.status());
   if (for_log->rewritten) body = *for_log->rewritten;
-  absl::Status allowed = CheckOtherReleases(kind, body, *for_log, who);
+  absl::Status allowed = CheckOtherReleases(kind, body, who);
   if (allowed.ok() && AddsAuthRecord(kind)) allowed = parts_.index_guard->CheckAuthRecord();
   if (!allowed.ok()) return refuse(std::move(allowed));
 
@@ -78,15 +78,9 @@ bool EntryProposer::IsOverloaded(size_t body_bytes) const {
 }
 
 absl::Status EntryProposer::CheckOtherReleases(RequestKind kind, std::string_view body,
-                                               const apply::LogBody& for_log,
                                                const auth::AuthInfo& who) const {
   const Versions& versions = *parts_.versions;
   ReplicatedState& state = *parts_.state;
-  if (for_log.depth > proto::kLibraryDepthMax && versions.MayBeBesideFirstRelease()) {
-    return absl::FailedPreconditionError(
-        "etcdserver: a member that is away or runs etcdd 6f185a9 may skip a transaction of more "
-        "than 50 levels: start and upgrade all members first");
-  }
   // After a restart a member of etcd that is away has not told its version.
   const bool has_met_etcd = state.cluster().met_etcd() || parts_.options->joined_release;
   if (versions.beside_etcd() || (has_met_etcd && !versions.OthersSupport(1))) {

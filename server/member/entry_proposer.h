@@ -47,7 +47,7 @@ class EntryProposer {
   bool IsOverloaded(size_t body_bytes) const;
   // OK if all members would apply the request as this one does.
   absl::Status CheckOtherReleases(apply::RequestKind kind, std::string_view body,
-                                  const apply::LogBody& for_log, const auth::AuthInfo& who) const;
+                                  const auth::AuthInfo& who) const;
 
   const Parts parts_;
 };

@@ -191,8 +191,7 @@ void EtcdServer::MakeClusterParts() {
                       .network = &own_.network,
                       .member = this,
                       .on_etcd = [this] { own_.members->NoteEtcd(/*beside_etcd=*/true); },
-                      .on_no_bootstrap_id = [this] { own_.bootstrap->OnOlderPeer(); },
-                      .is_auto = options_.join_rules.has_value()},
+                      .on_no_bootstrap_id = [this] { own_.bootstrap->OnOlderPeer(); }},
       options_.joined_release, options_.timeouts());
   const auto publish = [this](std::optional<uint64_t> founding_id) {
     own_.members->Publish([this] { BecomeReady(); }, founding_id);

@@ -178,9 +178,9 @@ ServingFacts EtcdServer::GatherServingFacts() const {
           .memory_is_full = memory().index_guard().state() >= IndexGuard::State::kRefusingLeases};
 }
 
-// Older programs apply their own limit to an addition, and count every learner.
+// etcd applies its own limit to an addition, and counts every learner.
 std::vector<uint64_t> EtcdServer::UncountedLearners() const {
-  if (own_.versions->beside_etcd() || own_.versions->MayBeBesideFirstRelease()) return {};
+  if (own_.versions->beside_etcd()) return {};
   return own_.standbys->Ids();
 }
 

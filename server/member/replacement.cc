@@ -18,8 +18,8 @@
 #include "server/member/cluster/members.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/local_member.h"
-#include "server/membership/legacy_answers.h"
 #include "server/membership/successor_id.h"
+#include "server/membership/waiting_answers.h"
 
 namespace etcdd::server {
 namespace {
@@ -233,10 +233,8 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
   // --max-learners limits growth. A replacement adds no member, so other learners do not delay it.
   uint64_t LearnersMax(const membership::Member& place) const {
     const uint64_t by_flag = members_.learners_max();
-    // Older programs apply their own limit, which is 1 or more.
-    if (by_flag == 0 || versions_.beside_etcd() || versions_.MayBeBesideFirstRelease()) {
-      return std::min<uint64_t>(by_flag, 1);
-    }
+    // etcd applies its own limit, which is 1 or more.
+    if (by_flag == 0 || versions_.beside_etcd()) return std::min<uint64_t>(by_flag, 1);
     return HadPlace(place) ? UINT32_MAX : by_flag;
   }
 

@@ -64,7 +64,7 @@ absl::Status CheckWouldReplace(LocalMember* server, Members* members, const Vers
 
 // --- GET /etcdd/identity ---
 
-// What a member that serves says there. Members of etcd and of etcdd 0.2 answer 404.
+// What a member that serves says there. Members of etcd answer 404.
 std::string IdentityText(uint64_t cluster_id, uint64_t member_id);
 
 // --- POST /etcdd/rejoin, and /etcdd/join for a joiner ---
@@ -73,7 +73,7 @@ PeerRequest ReplacementQuestion(const ReplacementRequest& request, std::string_v
                                 const std::vector<std::string>& peer_secrets);
 std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body);
 PeerReply ReplacementReply(const absl::StatusOr<Successor>& answer);
-// Unimplemented also for members of etcd and of etcdd 0.2, which do not know the path.
+// Unimplemented also for members of etcd, which do not know the path.
 absl::StatusOr<Successor> ParseReplacementReply(const PeerReply& reply);
 
 }  // namespace etcdd::server

@@ -1,5 +1,6 @@
 #include "server/membership/peer_version.h"
 
+#include "absl/strings/str_cat.h"
 #include "server/base/json.h"
 #include "server/config/version.h"
 
@@ -14,6 +15,7 @@ std::optional<PeerVersion> ParsePeerVersion(const server::PeerReply& reply) {
   };
   PeerVersion version{text("etcdserver"), ParseVersion(text("etcdcluster")),
                       object.contains(std::string(server::kEtcddKey))};
+  version.etcdd_version = text(std::string(server::kEtcddKey).c_str());
   if (const auto level = ParseFeatureLevel(text("etcdcluster"))) {
     version.feature_level = *level;
     version.cluster = ParseVersion(text(kOwnClusterVersionKey));
@@ -23,6 +25,15 @@ std::optional<PeerVersion> ParsePeerVersion(const server::PeerReply& reply) {
     version.feature_level_max = most->get<mvcc::FeatureLevel>();
   }
   return version;
+}
+
+absl::Status CheckNotTooOld(std::string_view subject, std::string_view etcdd_version) {
+  const std::optional<Version> version = ParseVersion(etcdd_version);
+  if (!version.has_value() || *version >= kOldestEtcdd) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      std::string(subject), " etcdd ", ShortText(*version),
+      ", which is too old for this version. Upgrade all members to ",
+      ClusterVersionText(kOldestEtcdd), " first, with its own etcddutl (docs/upgrades.md)"));
 }
 
 }  // namespace etcdd::membership

@@ -2,11 +2,13 @@
 
 // What a member says of itself at GET /version among peers.
 //
-// A value; the function is thread-safe.
+// A value; the functions are thread-safe.
 
 #include <optional>
 #include <string>
+#include <string_view>
 
+#include "absl/status/status.h"
 #include "server/membership/cluster_version.h"
 #include "server/membership/peer_client.h"
 
@@ -19,6 +21,7 @@ struct PeerVersion {
   // What its program supports, and what its cluster uses as far as it knows.
   mvcc::FeatureLevel feature_level_max = 0;
   mvcc::FeatureLevel feature_level = 0;
+  std::string etcdd_version = {};  // "1.5.0"; empty under etcd
 };
 
 // Keys of the answer. Above feature level 0, "etcdcluster" holds FeatureLevelText, and the
@@ -34,5 +37,11 @@ inline server::PeerRequest VersionQuestion(uint64_t member_id = 0) {
 }
 // nullopt: this is no such answer.
 std::optional<PeerVersion> ParsePeerVersion(const server::PeerReply& reply);
+
+// The oldest etcdd that this one works with, as a peer and on a machine of `etcddutl cluster`.
+inline constexpr Version kOldestEtcdd{1, 5};
+// FailedPrecondition, with the remedy: `etcdd_version` is older than that. The text begins with
+// `subject`, such as "member 5 runs". A text that is no version passes.
+absl::Status CheckNotTooOld(std::string_view subject, std::string_view etcdd_version);
 
 }  // namespace etcdd::membership

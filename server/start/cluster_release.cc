@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
@@ -14,8 +15,8 @@
 #include "server/config/version.h"
 #include "server/health/advice.h"
 #include "server/membership/cluster_version.h"
-#include "server/membership/legacy_answers.h"
 #include "server/membership/peer_version.h"
+#include "server/membership/waiting_answers.h"
 
 namespace etcdd::server {
 namespace {
@@ -42,21 +43,27 @@ std::optional<membership::Version> RunningLevel(const std::vector<membership::Me
 }
 
 // Every start asks this. Members that are cut off delay it by half a second, and by what a longer
-// election timeout adds.
-bool AnyRunsEtcd37(const std::vector<membership::Member>& others, Timeouts timeouts,
-                   PeerScope peers) {
+// election timeout adds. FailedPrecondition: a member runs an etcdd that is too old.
+absl::StatusOr<bool> AnyRunsEtcd37(const std::vector<membership::Member>& others, Timeouts timeouts,
+                                   PeerScope peers) {
   const absl::Duration timeout = timeouts.QuestionAtStart() - absl::Milliseconds(500);
   bool found = false;
-  const auto take = [&found](const PeerAnswer& answer) {
-    const auto version = answer.ok() ? membership::ParsePeerVersion(*answer) : std::nullopt;
-    found = version.has_value() && !version->is_etcdd &&
-            membership::ParseVersion(version->release) == membership::kOwnLevel;
-  };
+  absl::Status supported;
   PeerQuestions questions(peers);
   for (const membership::Member& other : others) {
+    const auto take = [&found, &supported, &other](const PeerAnswer& answer) {
+      const auto version = answer.ok() ? membership::ParsePeerVersion(*answer) : std::nullopt;
+      if (!version.has_value()) return;
+      found =
+          !version->is_etcdd && membership::ParseVersion(version->release) == membership::kOwnLevel;
+      supported = membership::CheckNotTooOld(
+          absl::StrCat("the member at ", absl::StrJoin(other.peer_urls, ","), " runs"),
+          version->etcdd_version);
+    };
     questions.Ask(other.peer_urls, membership::VersionQuestion(other.id), timeout, take);
   }
-  questions.WaitUntil([&found] { return found; });
+  questions.WaitUntil([&] { return found || !supported.ok(); });
+  ETCDD_RETURN_IF_ERROR(supported);
   return found;
 }
 
@@ -215,10 +222,10 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   const auto wait = [&host] { return WaitForRelease(host); };
   ETCDD_ASSIGN_OR_RETURN(auto release,
                          ReleaseToFollow(fs, config, cluster, has_peers, peers, wait, is_restored));
+  const auto others = is_forced ? std::vector<membership::Member>() : OthersOf(cluster, config);
+  ETCDD_ASSIGN_OR_RETURN(const bool meets_etcd, AnyRunsEtcd37(others, config.timeouts(), peers));
   // A note in the log would come behind all that etcd has written while this member was away.
-  const bool may_meet_etcd =
-      !release.has_value() && !cluster.met_etcd() && cluster.feature_level() == 0 && !is_forced;
-  if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), config.timeouts(), peers)) {
+  if (meets_etcd && !release.has_value() && !cluster.met_etcd() && cluster.feature_level() == 0) {
     release = membership::NewestRelease(membership::kOwnLevel);
     ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*release)));
   }

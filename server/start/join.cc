@@ -322,6 +322,8 @@ absl::StatusOr<Release> FindRelease(const std::vector<OtherMember>& others) {
   bool any_etcd = false;
   for (const auto& [member, version, identity] : others) {
     if (!version.has_value()) continue;
+    ETCDD_RETURN_IF_ERROR(
+        membership::CheckNotTooOld(Describe(member) + " runs", version->etcdd_version));
     const std::string who =
         absl::StrCat(Describe(member), " runs ", version->is_etcdd ? "etcdd as " : "", "etcd ",
                      version->release);

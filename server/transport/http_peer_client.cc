@@ -5,7 +5,6 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "server/membership/legacy_answers.h"
 #include "server/net/http1/http1_client.h"
 #include "server/net/timer_queue.h"
 #include "server/transport/identity.h"
@@ -127,7 +126,6 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
   }
   void OnEnd() override {
     const auto self = shared_from_this();
-    if (reply_.status == 503) membership::TranslateLegacyAnswer(reply_.body, &reply_.sender);
     if (request_.cluster_id == 0) return Finish(std::move(reply_));
     membership::PeerIdentity& peer = pool_->PeerOf(client_);
     if (step_ == Step::kQuestion) {

@@ -39,7 +39,6 @@ void DeleteStage(ModelHost& host) {
 void DescribeRecord(const ModelHost& host, RestoreMachine& m) {
   const ModelRecord& record = *host.record;
   m.choice = record.choice;
-  m.is_in_place = record.is_in_place;
   m.ran_before = record.ran_before;
   m.was_started = record.was_started;
   m.has_stage = host.stage && host.stage->is_recorded;
@@ -55,8 +54,7 @@ void DescribeRecord(const ModelHost& host, RestoreMachine& m) {
 
 bool ModelHost::HasRestoredData() const {
   if (!record || !data) return false;
-  return record->is_in_place ? record->was_started
-                             : stage && stage->phase == RestorePhase::kSwitched;
+  return stage && stage->phase == RestorePhase::kSwitched;
 }
 
 void ModelHost::Start() {

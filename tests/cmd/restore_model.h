@@ -33,7 +33,6 @@ struct ModelRecord {
   RestoreChoice choice;
   bool ran_before = false;
   bool was_started = false;
-  bool is_in_place = false;
   bool is_outdated = false;  // its member has run on other data since the recording command
 };
 

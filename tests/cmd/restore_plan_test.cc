@@ -64,23 +64,6 @@ class Operator {
     return outcome;
   }
 
-  // It leaves what 1.4.0 does when it is killed: it stopped all, and then restored each in place.
-  void InterruptOldRelease() {
-    const int64_t bump = 100'000;
-    const RestoreChoice choice{"old", "snapshot", "old", {kMembersFlag}, bump};
-    const int progress = Below(3);
-    for (ModelHost& host : site.hosts) {
-      host.record = ModelRecord{choice, true, false, true};
-      if (progress > 0 || Below(2) == 0) host.Stop();
-      if (progress == 0 || (progress == 1 && Below(2) == 0)) continue;
-      host.set_aside_revision = host.data->revision;
-      host.data = ModelData{"old", kSnapshotWrite, kSnapshotWrite, bump, true};
-      host.record = ModelRecord{choice, false, true, true};
-      if (progress == 2 && Below(2) == 0) host.Start();
-    }
-    site.Settle();
-  }
-
   // A member that runs between two commands, on data other than a record's, outdates that record.
   void NoteWhoRuns() {
     for (ModelHost& host : site.hosts) {
@@ -252,7 +235,6 @@ TEST(RestoreModelTest, AccidentsBreakNoPromiseAndRepeatingFinishes) {
   std::set<RestoreAction> actions;
   for (unsigned seed = 0; seed < 10'000; ++seed) {
     Operator op = AnySite(seed);
-    if (seed % 7 == 0) op.InterruptOldRelease();
     for (int round = 0; round < 6 && !HasFailure(); ++round) {
       while (op.Below(2) == 0) LetTimePass(op);
       op.Type(static_cast<Command>(op.Below(3)), op.Below(4) == 0 ? kNever : op.Below(9));
@@ -442,10 +424,6 @@ TEST(RestorePlanTest, TheBumpExceedsWhatTheBuildHasNotSeen) {
   m.is_installed = true;
   m.copy.emplace().raised_to = 2000;
   EXPECT_EQ(NextRestoreStep(facts, run).choice.flags.back(), "--raise-to=4000");
-  m.is_in_place = true;
-  m.phase = RestorePhase::kSwitched;
-  m.choice = {"id", "", "", {}, 6000};
-  EXPECT_EQ(NextRestoreStep(facts, run).choice.flags.back(), "--raise-to=6000");
   run.revision_flag = "--raise-to=2000";
   EXPECT_EQ(NextRestoreStep(facts, run).action, kRefuse);
 }
@@ -455,7 +433,6 @@ TEST(RestorePlanTest, AnAbortAdvisesNoRestoreWhileTheOldClusterServes) {
   run.aborts = true;
   RestoreFacts facts;
   RestoreMachine& m = facts.machines.emplace_back();
-  m.is_in_place = true;
   m.phase = RestorePhase::kSwitched;
   m.choice.first_revision = 2000;
   EXPECT_TRUE(NextRestoreStep(facts, run).text.ends_with("Repeat the restore to finish it"));
@@ -464,21 +441,19 @@ TEST(RestorePlanTest, AnAbortAdvisesNoRestoreWhileTheOldClusterServes) {
   EXPECT_TRUE(NextRestoreStep(facts, run).text.starts_with("the old cluster serves"));
 }
 
-TEST(RestorePlanTest, ARelativeTimeKeepsTheChoiceOfAnEarlierReleaseUntilAMemberRuns) {
-  RestoreRun run;
-  run.members_flag = kMembersFlag;
-  run.state_flags = {run.request = "--time=-10m"};
+TEST(RestorePlanTest, TheRestoreOfAnOldToolIsNeitherContinuedNorAborted) {
   RestoreFacts facts;
-  RestoreMachine& m = facts.machines.emplace_back();
-  m.is_installed = m.is_in_place = true;
-  m.phase = RestorePhase::kRecorded;
-  m.choice = {
-      "id", run.request, "", {kMembersFlag, "--raise-to=9", "--timeline=t", "--log-index=7"}};
-  using Flags = std::vector<std::string>;
-  EXPECT_EQ(NextRestoreStep(facts, run).choice.flags,
-            (Flags{kMembersFlag, "--timeline=t", "--log-index=7"}));
-  m.since_stop = SinceStop::kHasRun;
-  EXPECT_EQ(NextRestoreStep(facts, run).choice.flags, (Flags{kMembersFlag, "--time=-10m"}));
+  facts.machines.resize(2);
+  facts.machines[1].name = "m2";
+  facts.machines[1].phase = RestorePhase::kRecorded;
+  facts.machines[1].is_of_old_tool = true;
+  for (const bool aborts : {false, true}) {
+    RestoreRun run;
+    run.aborts = aborts;
+    const RestoreStep step = NextRestoreStep(facts, run);
+    EXPECT_EQ(step.action, kRefuse);
+    EXPECT_TRUE(step.text.ends_with("on m2. Finish it or abort it with the etcddutl of 1.5.0"));
+  }
 }
 
 }  // namespace

@@ -38,15 +38,6 @@ TEST(RestoreRecordTest, TheKindOfAWarningDecidesAndNotItsWords) {
   EXPECT_EQ(Shown(fields, /*knows_revision=*/false), (Texts{"a", "d", "new --backup-url"}));
 }
 
-TEST(RestoreRecordTest, WarningsOfAReleaseWithoutKindsAreUnderstood) {
-  const std::string doubt = "as after an earlier restore, give a higher --raise-to. If you cannot";
-  const std::string fields = R"("warnings":["Give all members a new --backup-url before you",)"
-                             R"("Restore every member with --raise-to 7","other",")" +
-                             doubt + R"("])";
-  EXPECT_EQ(Shown(fields, /*knows_revision=*/true), Texts{"other"});
-  EXPECT_EQ(Shown(fields, /*knows_revision=*/false), (Texts{"other", doubt}));
-}
-
 TEST(RestoreRecordTest, AWarningOfAnUnknownKindIsShown) {
   EXPECT_EQ(Shown(R"("warnings":["new --backup-url","b"],"warningKinds":["later"])",
                   /*knows_revision=*/true),

@@ -12,7 +12,6 @@
 #include "server/datadir/failover_record.h"
 #include "server/datadir/reuse_note.h"
 #include "server/datadir/yield_mark.h"
-#include "server/membership/legacy_answers.h"
 #include "server/membership/peer_identity.h"
 #include "server/os/memory/memory_limit.h"
 #include "server/upkeep/history_samples.h"
@@ -30,13 +29,6 @@ bool FuzzPeerIdentity(std::string_view input) {
   const auto again = membership::ParsePeerIdentity(text);
   ETCDD_CHECK(again.has_value() && membership::EncodePeerIdentity(*again) == text);
   return true;
-}
-
-bool FuzzLegacyAnswer(std::string_view input) {
-  membership::PeerIdentity sender;
-  membership::TranslateLegacyAnswer(input, &sender);
-  ETCDD_CHECK(membership::ParsePeerIdentity(membership::EncodePeerIdentity(sender)) == sender);
-  return sender.empty.directory_id != 0;
 }
 
 bool FuzzFailoverRecord(std::string_view input) {
@@ -98,7 +90,6 @@ bool FuzzHistorySamples(std::string_view input) {
 const testing::Target kStartNotesTarget("start_notes", FuzzStartNotes);
 const testing::Target kHistorySamplesTarget("history_samples", FuzzHistorySamples);
 const testing::Target kPeerIdentityTarget("peer_identity", FuzzPeerIdentity);
-const testing::Target kLegacyAnswerTarget("legacy_answer", FuzzLegacyAnswer);
 const testing::Target kFailoverRecordTarget("failover_record", FuzzFailoverRecord);
 const testing::Target kReceivedNameTarget("received_name", FuzzReceivedName);
 const testing::Target kMemorySizeTarget("memory_size", FuzzMemorySize);

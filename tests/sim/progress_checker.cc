@@ -37,9 +37,7 @@ const char* ProbeFor(const Operation& operation) {
 
 // A refusal for the request's own sake is an answer. One for the cluster's sake is not.
 bool IsServed(const Operation& operation) {
-  for (const char* limit : {"too many operations", "more than 50 levels"}) {
-    if (absl::StrContains(operation.error, limit)) return true;
-  }
+  if (absl::StrContains(operation.error, "too many operations")) return true;
   if (operation.result == Result::kPending || operation.result == Result::kUnknown) return false;
   if (operation.error == "context canceled") return false;
   for (const char* word : {"leader", "timed out", "deadline", "dropped", "stopped", "too many"}) {

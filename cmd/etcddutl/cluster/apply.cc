@@ -385,6 +385,7 @@ class Applier {
 }  // namespace
 
 absl::Status Apply(const Options& options, const std::string& package, bool allows_downtime) {
+  ETCDD_RETURN_IF_ERROR(CheckPackageIsNotTooOld(package));
   ETCDD_ASSIGN_OR_RETURN(const std::string hash, HashOfPackage(package));
   return Applier(options, package, hash, allows_downtime).Run();
 }

@@ -402,7 +402,7 @@ std::vector<BackupCheck> Fleet::CheckBackups(const Reading& reading) const {
     if (host.desired.IsRemoved() || host.probe.Setting("ETCD_BACKUP_URL").empty()) continue;
     // Such a member runs no backup, and its archive may be that of another cluster.
     if (cmd::ParseBool(host.probe.Setting("ETCD_BACKUP_READ_ONLY")).value_or(false)) continue;
-    // A member that is down, or one of 1.4.0, does not test this.
+    // A member that is down does not test this.
     if (host.probe.Has("unwritable-archive")) {
       checks[i] = {BackupCheck::Result::kFails, "cannot write to the directory of its backup"};
     } else if (reading.facts.machines[i].IsSettled()) {

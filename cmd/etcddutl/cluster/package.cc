@@ -8,6 +8,7 @@
 #include "absl/strings/strip.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/text/shell_word.h"
+#include "server/membership/peer_version.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -39,6 +40,15 @@ std::string VersionOfPackage(const std::string& path) {
   return ForTerminal(version.empty()
                          ? "the version in " + std::filesystem::path(path).filename().string()
                          : version);
+}
+
+absl::Status CheckPackageIsNotTooOld(const std::string& path) {
+  if (path.empty()) return absl::OkStatus();
+  const std::string version = VersionOfPackage(path);
+  if (membership::CheckNotTooOld("", version).ok()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the package has etcdd ", version, ", which is too old for this version. Give ",
+                   membership::ClusterVersionText(membership::kOldestEtcdd), " or later"));
 }
 
 }  // namespace etcdd::utl::cluster

@@ -23,6 +23,7 @@
 #include "server/config/peer_secrets.h"
 #include "server/datadir/failover_record.h"
 #include "server/membership/peer_identity.h"
+#include "server/membership/peer_version.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -339,6 +340,13 @@ void Probe::Describe(const DesiredMember& member, const DesiredState& desired,
   } else {
     m.objection = ObjectionTo(member, has_token);
     if (has_token || m.objection.empty()) DescribeRevocations(member, desired, m);
+    // The package replaces the program of a stopped member, whose data still opens.
+    const bool is_stopped = ServiceOf(Value("state"), Value("substate")) < Service::kStarting;
+    if (m.objection.empty() && !(is_stopped && !package_hash.empty())) {
+      absl::Status supported = membership::CheckNotTooOld("runs", Value("running-version"));
+      supported.Update(membership::CheckNotTooOld("has", Value("version")));
+      m.objection = std::string(supported.message());
+    }
     if (!m.objection.empty()) return;
     m.is_installed = has_token || Has(kStarted);
     m.lacks_program =

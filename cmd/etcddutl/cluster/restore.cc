@@ -17,6 +17,7 @@
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/fleet.h"
 #include "cmd/etcddutl/cluster/last_seen.h"
+#include "cmd/etcddutl/cluster/package.h"
 #include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/cluster/preconditions.h"
 #include "cmd/etcddutl/cluster/restore_plan.h"
@@ -31,7 +32,6 @@
 #include "server/base/clock.h"
 #include "server/base/json.h"
 #include "server/base/status_macros.h"
-#include "server/health/advice.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -260,10 +260,8 @@ class Restorer {
         return Build(step);
       case kRecord:
         return OnEach(step, [&](size_t i) {
-          const RestoreMachine& m = facts_.machines[i];
-          return Call(i,
-                      {"record_restore", step.choice.id,
-                       RestoreRecordText(step.choice, RanBeforeRestore(m), WasRestoredInPlace(m))});
+          const bool ran = RanBeforeRestore(facts_.machines[i]);
+          return Call(i, {"record_restore", step.choice.id, RestoreRecordText(step.choice, ran)});
         });
       case kStop:
         return call("Stop the members", "stop_for_restore");
@@ -434,7 +432,7 @@ class Restorer {
     return absl::FailedPreconditionError(text);
   }
 
-  // The build of 1.3.0 does not see the old data. 0: the machine cannot or need not tell.
+  // Of a stopped member's data. 0: the machine cannot or need not tell.
   int64_t RevisionOnDisk(size_t i) const {
     const RestoreMachine& m = facts_.machines[i];
     if (facts_.has_quorum || m.runs || !m.has_data || m.phase > RestorePhase::kRecorded) return 0;
@@ -443,21 +441,11 @@ class Restorer {
     return json.is_object() && json["revision"].is_number() ? json["revision"].get<int64_t>() : 0;
   }
 
-  bool KnowsRevision() const {
-    return facts_.revision != 0 || revision_on_disks_ > 1 ||
-           std::ranges::any_of(facts_.machines, &RestoreMachine::is_in_place);
-  }
+  bool KnowsRevision() const { return facts_.revision != 0 || revision_on_disks_ > 1; }
 
   void PassOn(const RestoreWarnings& warnings) const {
     for (const RestoreWarning& warning : warnings) {
       if (ConcernsUser(warning, KnowsRevision())) Say("Warning: " + ForTerminal(warning.text));
-    }
-    // The build of 1.4.0 does not say so.
-    if (run_.revision_flag == "--keep-revision" &&
-        std::ranges::count(warnings, RestoreWarning::Kind::kRevisionMayRepeat,
-                           &RestoreWarning::kind) == 0) {
-      Say(absl::StrCat("Warning: the revision is kept. Once the cluster serves, ",
-                       server::kRestartClients));
     }
   }
 
@@ -571,6 +559,7 @@ absl::Status Restore(const Options& options, const RestoreTarget& target,
   run.state_flags = target.state_flags;
   run.revision_flag = target.revision_flag;
   run.asks_for_latest = target.backup.empty() && target.state_flags.empty();
+  ETCDD_RETURN_IF_ERROR(CheckPackageIsNotTooOld(package));
   ETCDD_ASSIGN_OR_RETURN(const std::string hash, HashOfPackage(package));
   return Restorer(options, target, std::move(run), package, hash).Run();
 }

@@ -1,6 +1,6 @@
 #!/bin/sh
 # What `etcddutl cluster restore` runs on a machine, beside the functions of remote.sh. It needs
-# nothing of the machine's etcddutl that 1.3.0 lacks.
+# nothing of the machine's etcddutl that 1.5.0 lacks.
 #
 # The restored data is built in the stage, a directory on the data disk. Once the choice is
 # recorded, the name of a file there tells how far the switch has come. Each phase can be repeated,
@@ -88,10 +88,6 @@ restore_facts() {
     [ ! -e "$stage/had-data" ] || has_wal "$home/$(cat "$stage/aside")/wal" || echo lost-old-data
     ;;
   esac
-  # 1.4.0 took no fingerprint. It disabled the member right after it had written the record.
-  [ "$(systemctl is-enabled etcdd 2>/dev/null)" != enabled ] || echo enabled
-  echo "written $(stat -c %Y "$wal"/*.wal 2>/dev/null | sort -n | tail -n 1)"
-  echo "recorded $(stat -c %Y $restore_record)"
 }
 
 free_mib() { echo $(($(stat -f -c '%a * %S' -- "$1") >> 20)); }
@@ -189,7 +185,7 @@ $points
 END
 }
 
-# prepare_disk runs|stopped. A killed restore of 1.4.0 leaves member.new.
+# prepare_disk runs|stopped. A killed `etcddutl restore` leaves member.new.
 prepare_disk() {
   [ "$1" = runs ] || check_disks_are_mounted
   rm -rf -- "$home/member.new"
@@ -221,12 +217,9 @@ check_start() {
   rm -rf "$folder"
 }
 
-# The member lives with what the machine's etcddutl may refuse: 1.3.0 this setting of init, and
-# 1.4.0 some comments.
 copy_settings() {
   install -d -m 700 "$folder"
-  sed '/^ETCD_AUTO_COMPACTION_MIN_RETENTION=/d; /^[[:space:]]*[#;]/d' "$settings" \
-    >"$folder/etcdd.env"
+  cat "$settings" >"$folder/etcdd.env"
 }
 
 # The bump must exceed the revisions of the old data. `etcddutl restore` looks for that under
@@ -274,8 +267,10 @@ drop_login_variables() {
 
 # build_copy runs|stopped ARGUMENT...
 build_copy() {
-  run_tool restore --help | grep -q -e --dry-run ||
-    refuse "its etcddutl is older than 1.3.0, and cannot try a restore. Upgrade it first"
+  case $(run_tool version) in *'etcddutl version: '0.* | *'etcddutl version: '1.[0-4].*)
+    refuse "its etcddutl is older than 1.5.0. Install a newer package there first"
+    ;;
+  esac
   discard_copy
   prepare_disk "$1"
   find_reserves "$1"

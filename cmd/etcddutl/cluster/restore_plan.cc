@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -26,6 +25,10 @@ class RestorePlanner {
   RestorePlanner(const RestoreFacts& facts, const RestoreRun& run) : facts_(facts), run_(run) {}
 
   RestoreStep Next() const {
+    if (const M* m = Find(&M::is_of_old_tool)) {
+      return Refuse(absl::StrCat("etcddutl 1.3.0 or 1.4.0 has begun a restore on ", m->name,
+                                 ". Finish it or abort it with the etcddutl of 1.5.0"));
+    }
     if (run_.aborts) return Abort();
     const M* const holder = Find(&M::HasRecord);
     const bool has_served = Find(&M::has_served) != nullptr;
@@ -128,7 +131,7 @@ class RestorePlanner {
     if (IsAdopted(choice)) return true;
     const auto may_have_run = [](const M& m) {
       if (!m.HasRecord()) return m.runs || (m.has_data && IsMember(m));
-      if (m.is_in_place || !m.has_stage || (m.phase == kSwitched && !m.has_data)) return true;
+      if (!m.has_stage || (m.phase == kSwitched && !m.has_data)) return true;
       return m.since_stop != SinceStop::kNothing;
     };
     return IsOnlyAndRequested(choice) && Find(may_have_run) == nullptr &&
@@ -292,23 +295,6 @@ class RestorePlanner {
               ", and choose the state anew");
   }
 
-  // A time such as -10m means another state by now, so a repeated command keeps the choice
-  // of 1.4.0. All other targets lead to the same state again, or to a later one.
-  std::vector<std::string> TargetFlags() const {
-    const M* const holder = Find(&M::is_in_place);
-    const auto is_relative = [](const std::string& flag) { return flag.starts_with("--time=-"); };
-    const auto has_run = [](const M& m) { return m.since_stop == SinceStop::kHasRun; };
-    if (holder == nullptr || !IsOnlyAndRequested(holder->choice) || Find(has_run) != nullptr ||
-        !BlockQuorum(&M::HasRecord) || std::ranges::none_of(run_.state_flags, is_relative)) {
-      return run_.state_flags;
-    }
-    std::vector<std::string> flags;
-    std::ranges::copy_if(holder->choice.flags, std::back_inserter(flags), [](const auto& flag) {
-      return flag.starts_with("--timeline=") || flag.starts_with("--log-index=");
-    });
-    return flags;
-  }
-
   std::vector<std::string> Flags(std::vector<std::string> state, const std::string& bump) const {
     state.insert(state.begin(), run_.members_flag);
     if (!bump.empty()) state.push_back(bump);
@@ -323,7 +309,7 @@ class RestorePlanner {
     const M& first = facts_.machines.front();
     if (!first.copy) {
       return *Build([&](const M& m) { return &m == &first; },
-                    Flags(TargetFlags(), run_.revision_flag));
+                    Flags(run_.state_flags, run_.revision_flag));
     }
     const RestoredCopy& chosen = *first.copy;
     MaybeRestoreStep step =
@@ -333,9 +319,6 @@ class RestorePlanner {
     for (const M& m : facts_.machines) {
       if (m.is_removed) continue;
       bump = std::max(bump, m.copy->raised_to);
-      // That restore has seen the old data, which it may have moved since.
-      if (m.is_in_place && run_.revision_flag.empty())
-        bump = std::max(bump, m.choice.first_revision);
       if (m.copy->revision == chosen.revision) continue;
       return Refuse(
           absl::StrCat("the archive of ", m.name, " has another state than that of ", first.name));
@@ -372,18 +355,14 @@ class RestorePlanner {
           served->name, " has served ", served->choice.state, ", so clients may have written to ",
           "it. Repeat the restore to finish it. The old data is in member.replaced.N"));
     }
-    if (const M* m = Find([](const M& each) {
-          return WasRestoredInPlace(each) || (HasMovedData(each) && !each.has_stage);
-        })) {
+    if (const M* m = Find([](const M& each) { return HasMovedData(each) && !each.has_stage; })) {
       if (facts_.has_quorum && facts_.revision < m->choice.first_revision) {
         return Refuse(absl::StrCat(
             "the old cluster serves, but the data of ", m->name, " is restored already. To keep ",
             "the old cluster, delete /etc/etcdd/.restore on all machines, and replace ", m->name,
             " (docs/membership.md). Another restore would discard that cluster's writes"));
       }
-      return Refuse(absl::StrCat(WasRestoredInPlace(*m) ? "an earlier release has restored "
-                                                        : "member.restore is gone on ",
-                                 m->name,
+      return Refuse(absl::StrCat("member.restore is gone on ", m->name,
                                  ", so there is no way back. Repeat the restore to finish it"));
     }
     if (const M* m = Find(&M::has_lost_old_data);
@@ -456,7 +435,7 @@ void AssumeSuccess(const RestoreStep& step, M& m) {
   if (action == kDiscard || action == kGiveUp || action == kForget) m.has_stage = false;
   if (action == kGiveUp || action == kForget) {
     m.phase = kNone;
-    m.has_served = m.is_in_place = m.follows_in_place = false;
+    m.has_served = false;
   }
 }
 
@@ -469,10 +448,6 @@ void RestoreRun::Note(const RestoreStep& step) {
 
 bool RanBeforeRestore(const RestoreMachine& m) {
   return !HasMovedData(m) && (m.runs || (m.HasRecord() && m.ran_before));
-}
-
-bool WasRestoredInPlace(const RestoreMachine& m) {
-  return m.follows_in_place || (m.is_in_place && HasMovedData(m));
 }
 
 RestoreStep NextRestoreStep(const RestoreFacts& facts, const RestoreRun& run) {

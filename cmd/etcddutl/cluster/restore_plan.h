@@ -67,9 +67,8 @@ struct RestoreMachine {
   // These describe the record.
   RestorePhase phase = RestorePhase::kNone;
   RestoreChoice choice;
-  bool is_in_place = false;        // by 1.3.0 or 1.4.0, which built the data after the stop
+  bool is_of_old_tool = false;     // 1.3.0 or 1.4.0 has begun it; the rest is then unknown
   bool has_stage = false;          // it has all that the switch needs, in both directions
-  bool follows_in_place = false;   // its old data is what such a restore has left
   bool has_lost_old_data = false;  // someone has taken away what the switch had set aside
   bool ran_before = false;
   bool was_started = false;  // on the restored data
@@ -151,7 +150,5 @@ std::vector<RestoreStep> PlanRestore(RestoreFacts facts, RestoreRun run);
 
 // For the machine's next record: whether its member ran on the data from before any restore.
 bool RanBeforeRestore(const RestoreMachine& m);
-// Likewise: whether a restore of 1.3.0 or 1.4.0 has moved that data.
-bool WasRestoredInPlace(const RestoreMachine& m);
 
 }  // namespace etcdd::utl::cluster

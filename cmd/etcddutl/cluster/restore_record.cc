@@ -1,6 +1,5 @@
 #include "cmd/etcddutl/cluster/restore_record.h"
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
@@ -18,36 +17,16 @@ namespace etcdd::utl::cluster {
 namespace {
 
 constexpr char kRanWord[] = " ran";
+// 1.5.0 writes this when it takes over a restore of an older tool.
 constexpr char kFollowsWord[] = " follows";
-// systemd kills a member that takes longer than 90 s to stop.
-constexpr int64_t kStopSecondsMax = 120;
 // As in restore.sh.
 constexpr int kNoSpaceExitCode = 81;
 constexpr int kNoMemoryExitCode = 82;
 
-// The number that follows `prefix` in `text`, or 0.
-int64_t NumberAfter(const std::string& prefix, const std::string& text) {
-  const size_t at = text.rfind(prefix);
-  if (at == std::string::npos) return 0;
-  const std::string rest = text.substr(at + prefix.size());
+// The number with which `text` begins, or 0.
+int64_t LeadingNumber(const std::string& text) {
   int64_t number = 0;
-  return absl::SimpleAtoi(rest.substr(0, rest.find_first_not_of("0123456789")), &number) ? number
-                                                                                         : 0;
-}
-
-// The record of 1.4.0 has the first revision only in its description of the state.
-void DescribeInPlace(const Probe& stage, RestoreMachine& m) {
-  m.is_in_place = true;
-  m.choice.first_revision = std::max(NumberAfter(", bumped to ", m.choice.state),
-                                     NumberAfter("\nrevision ", "\n" + m.choice.state));
-  if (stage.Has("unfinished")) m.phase = RestorePhase::kSwitching;
-  if (m.was_started || stage.Has("unserved")) m.phase = RestorePhase::kSwitched;
-  if (m.phase != RestorePhase::kRecorded) return;
-  m.ran_before = m.has_data;
-  const auto time = [&stage](const char* key) { return NumberAfter(" ", " " + stage.Value(key)); };
-  if (m.runs || stage.Has("enabled") || time("written") > time("recorded") + kStopSecondsMax) {
-    m.since_stop = SinceStop::kHasRun;
-  }
+  return absl::SimpleAtoi(text.substr(0, text.find(' ')), &number) ? number : 0;
 }
 
 void DescribeStage(const Probe& stage, RestoreMachine& m) {
@@ -67,10 +46,10 @@ void DescribeStage(const Probe& stage, RestoreMachine& m) {
 
 }  // namespace
 
-std::string RestoreRecordText(const RestoreChoice& choice, bool ran_before, bool follows_in_place) {
+std::string RestoreRecordText(const RestoreChoice& choice, bool ran_before) {
   return absl::StrCat(choice.id, "\n", choice.request, "\n", choice.state, "\n",
                       absl::StrJoin(choice.flags, " "), "\n", choice.first_revision,
-                      follows_in_place ? kFollowsWord : "", ran_before ? kRanWord : "", "\n");
+                      ran_before ? kRanWord : "", "\n");
 }
 
 void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m) {
@@ -81,18 +60,11 @@ void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m) 
   std::vector<std::string> lines = absl::StrSplit(absl::StripSuffix(text, kRestoredLine), '\n');
   lines.resize(5);
   m.phase = RestorePhase::kRecorded;
-  m.choice = {lines[0], lines[1], lines[2], absl::StrSplit(lines[3], ' '),
-              NumberAfter("\n", "\n" + lines[4])};
+  m.choice = {lines[0], lines[1], lines[2], absl::StrSplit(lines[3], ' '), LeadingNumber(lines[4])};
   m.ran_before = lines[4].ends_with(kRanWord);
-  if (lines[4].empty()) {
-    DescribeInPlace(stage, m);
-  } else {
-    DescribeStage(stage, m);
-  }
-  // Once that data has served, it is the old data like any other.
-  m.follows_in_place =
-      absl::StrContains(lines[4], kFollowsWord) &&
-      (m.phase != RestorePhase::kRecorded || stage.Has("unserved") || stage.Has("unfinished"));
+  m.is_of_old_tool = lines[4].empty() || absl::StrContains(lines[4], kFollowsWord);
+  if (m.is_of_old_tool) return;
+  DescribeStage(stage, m);
   // A member deletes the mark when it begins to serve. Data that is gone may have served too.
   const bool could_start = m.was_started || m.phase == RestorePhase::kSwitched ||
                            (stage.Value("phase") == "unmarking" && !stage.Has("unfinished"));

@@ -3,9 +3,8 @@
 // A machine's record of a restore, and the other texts from which `cluster restore` takes its
 // facts.
 //
-// The record has a line each for the id, the request, the state and the flags. 1.4.0 wrote only
-// those; the fifth line has the first revision, whether the restore follows one in place, and
-// whether the member ran. kRestoredLine may follow.
+// The record has a line each for the id, the request, the state and the flags. The fifth line has
+// the first revision, and whether the member ran. kRestoredLine may follow.
 //
 // Thread-safe: no state.
 
@@ -19,8 +18,7 @@
 
 namespace etcdd::utl::cluster {
 
-std::string RestoreRecordText(const RestoreChoice& choice, bool ran_before,
-                              bool follows_in_place = false);
+std::string RestoreRecordText(const RestoreChoice& choice, bool ran_before);
 
 // `stage` is what `restore_facts` of restore.sh has printed. Requires: `m` has its other facts.
 void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m);

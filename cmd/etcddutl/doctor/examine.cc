@@ -21,7 +21,7 @@
 #include "server/health/condition_texts.h"
 #include "server/health/diagnosis.h"
 #include "server/health/summary.h"
-#include "server/membership/legacy_answers.h"
+#include "server/membership/waiting_answers.h"
 
 namespace etcdd::utl {
 namespace {

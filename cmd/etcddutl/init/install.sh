@@ -56,17 +56,37 @@ path_of() {
 
 run_tool() { "$(path_of etcddutl || echo etcddutl)" "$@"; }
 
+is_too_old() { case $1 in 0.* | 1.[0-4].*) ;; *) return 1 ;; esac }
+
+# Prints nothing if the machine has no etcddutl.
+tool_version() { run_tool version 2>/dev/null | sed -n 's/^etcddutl version: //p'; }
+
+check_tool_is_not_too_old() {
+  ! is_too_old "$(tool_version)" ||
+    fail "etcddutl is older than 1.5.0, which is too old for this script. Give it a newer" \
+      "package. Upgrade a running cluster to 1.5.0 first (docs/upgrades.md)."
+}
+
+check_package_is_not_too_old() {
+  case $package in
+    *.tar.gz) given=$(tar -tzf "$package" 2>/dev/null | sed -n 's/^etcdd-v\([0-9.]*\).*/\1/p; q') ;;
+    *) given=$(dpkg-deb --field -- "$package" Version 2>/dev/null) || true ;;
+  esac
+  ! is_too_old "$given" || fail "the package has etcdd $given, which is too old for this script." \
+    "Give 1.5.0 or later."
+}
+
 # etcddutl reads the settings files: that of `cluster apply`, or else this machine's.
 read_values() {
   values=${ETCDD_VALUES-}
-  if [ -z "$values" ] && run_tool init verify --help 2>/dev/null | grep -q -e --values; then
+  if [ -z "$values" ] && version=$(tool_version | grep .) && ! is_too_old "$version"; then
     values=$(run_tool init verify --values --dir "$folder")
   fi
   [ -n "$values" ] || check_lines
 }
 
 # setting VARIABLE [FILE]. Without $values, the script is run by hand on a machine that has no
-# etcddutl yet, or one of 1.4.0 or earlier. The checks must come before the package, so only then
+# etcddutl yet, or one that is too old. The checks must come before the package, so only then
 # sed and grep read the files. They know only lines of the form that init writes.
 setting() {
   file_of_value=${2-$folder/etcdd.env}
@@ -116,26 +136,7 @@ check_lines() {
     "a comment after a value. Write only VARIABLE=VALUE."
 }
 
-verify_folder() {
-  # After a rollback to 1.3.0, the member ignores this setting of init, but etcddutl refuses it.
-  ignored=ETCD_AUTO_COMPACTION_MIN_RETENTION
-  needless="unrecognized.*: $ignored\\."
-  # 1.4.0 refuses every comment that ends in a backslash. A later reader has checked those.
-  [ -z "$values" ] || needless="$needless|ends in a backslash"
-  if ! run_tool init --help 2>/dev/null | grep -q '^ *verify '; then
-    echo "Note: the TLS files are not checked, because that needs an etcddutl newer than 1.2.0."
-  elif run_tool init verify --dir "$folder" 2>&1 | grep -qE "$needless"; then
-    (
-      shortened=$(mktemp -d /etc/etcdd/.verify-XXXXXX) || exit # it has the secrets
-      trap 'rm -rf "$shortened"' EXIT
-      cp -a -- "$folder/." "$shortened/member" &&
-        sed -i "/^$ignored=/d; /^[[:space:]]*[#;]/d" "$shortened/member/etcdd.env" &&
-        run_tool init verify --dir "$shortened/member"
-    )
-  else
-    run_tool init verify --dir "$folder"
-  fi
-}
+verify_folder() { (check_tool_is_not_too_old) && run_tool init verify --dir "$folder"; }
 
 check_address() {
   address=$(setting ETCD_LISTEN_PEER_URLS | sed 's|,.*||; s|.*//||; s|:[0-9]*$||' | tr -d '[]')
@@ -526,8 +527,11 @@ had_service=true
 systemctl cat etcdd >/dev/null 2>&1 || had_service=false
 if [ -n "$package" ]; then
   [ -f "$package" ] || fail "there is no file $package. Copy the package to this machine."
+  check_package_is_not_too_old
 elif ! $had_service; then
   fail "the service etcdd is not installed. Name the Debian package or the tarball."
+else
+  check_tool_is_not_too_old
 fi
 check_files etcdd.env ca.crt server.crt server.key peer.secret
 read_values

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "proto/overview.pb.h"
 #include "server/base/check.h"
 #include "server/base/metrics.h"
 #include "server/base/status_macros.h"
@@ -14,7 +13,6 @@
 #include "server/health/advice.h"
 #include "server/lifecycle/failover/sources.h"
 #include "server/lifecycle/options.h"
-#include "server/member/status/overview.h"
 
 namespace etcdd::server {
 namespace {
@@ -148,18 +146,6 @@ class FailoverCommand {
     return state;
   }
 
-  // Releases up to 1.2 tell only their commit index. 0: etcd and a starting member tell nothing.
-  uint64_t LastIndexOf(const SurveyedPeer& peer) {
-    if (peer.identity.log_index != 0 || peer.members.empty()) return peer.identity.log_index;
-    PeerRequest question{"GET", std::string(kVitalsPath), {}, {}, {}};
-    question.headers = {{membership::kClusterIdHeader, base::LogId(peer.cluster_id)}};
-    const auto reply = host_.Ask(peer.urls, std::move(question), config_.timeouts().Question());
-    v1::Vitals vitals;
-    return reply.ok() && reply->status == 200 && vitals.ParseFromString(reply->body)
-               ? vitals.commit_index()
-               : 0;
-  }
-
   void ListSources(const FailoverPlan& plan, bool has_read_archive) {
     const FailoverRecord& record = plan.record;
     std::vector<NamedSource> sources = {
@@ -175,7 +161,7 @@ class FailoverCommand {
       } else if (!HasSameHistory(FormerData(record), peer) || HasBegunAnew(record, peer) ||
                  record.removed_ids.contains(peer.MemberId())) {
         Say(peer.Label() + ": has no data of this cluster");
-      } else if (const uint64_t index = LastIndexOf(peer); index == 0) {
+      } else if (const uint64_t index = peer.identity.log_index; index == 0) {
         Say(peer.Label() + ": runs, and does not tell its raft index");
         untold = peer.Label();
       } else {

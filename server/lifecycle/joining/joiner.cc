@@ -17,7 +17,8 @@
 #include "server/health/advice.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/membership/join_key.h"
-#include "server/membership/legacy_answers.h"
+#include "server/membership/peer_version.h"
+#include "server/membership/waiting_answers.h"
 #include "server/start/join.h"
 #include "server/start/peer_survey.h"
 #include "server/start/stop_reason.h"
@@ -197,7 +198,7 @@ class Joiner {
     } else if (self_.files == OldFiles::kNone && config_.IsAuto()) {
       const std::string proof = EmptyProof(config_.name, self_.id);
       own.empty = {self_.id, membership::ShortProof(proof), consent_};
-      token_ = membership::EmptyMemberSentence(own.empty, proof);
+      token_ = absl::StrCat(membership::kEmptySentence, base::LogId(self_.id), ", attempt ");
     } else {
       token_ = membership::kRemovedSentence;
     }
@@ -240,6 +241,7 @@ class Joiner {
     ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
     std::vector<uint64_t> empty_ids;
     for (const Peer& peer : view.peers) {
+      ETCDD_RETURN_IF_ERROR(CheckNotTooOld(peer));
       empty_ids.push_back(peer.empty_id);
       if (hooks_.see_peer) ETCDD_RETURN_IF_ERROR(hooks_.see_peer(peer.identity));
     }
@@ -256,6 +258,16 @@ class Joiner {
     needs_proof_ = config_.IsAuto() ? std::ranges::any_of(view.peers, &Peer::unused_id)
                                     : self_.id_is_from_repair;
     return view;
+  }
+
+  // Comes before any request to change the membership.
+  absl::Status CheckNotTooOld(const Peer& peer) {
+    // A member that serves sends this tag unless it runs etcd, or an etcdd before 1.5.
+    if (peer.http_status != 200 || peer.identity.token_tag != 0) return absl::OkStatus();
+    const auto reply = host_.Ask(peer.urls, membership::VersionQuestion(), question_timeout_);
+    const auto version = reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
+    if (!version.has_value()) return absl::OkStatus();
+    return membership::CheckNotTooOld(peer.Label() + " runs", version->etcdd_version);
   }
 
   void LookAt(const server::Surveyor& surveyor, Peer* peer) {
@@ -285,6 +297,10 @@ class Joiner {
   void AssessRefusal(Peer* peer) const {
     const std::string text(absl::StripAsciiWhitespace(peer->text));
     peer->problem = membership::AnswerToQuote(text);
+    if (peer->identity.activity == membership::Activity::kUntold &&
+        text.starts_with(membership::kEmptySentence)) {
+      peer->problem = "it is empty, and runs etcdd 1.1 or older, which is too old. Upgrade it";
+    }
     const membership::EmptyMember& empty = peer->identity.empty;
     if (peer->identity.activity != membership::Activity::kSeeksCluster || empty.directory_id == 0) {
       return;

@@ -16,7 +16,7 @@ namespace {
 // Behind some routers a member does not reach its own peer URLs, and waits so long at each start.
 constexpr absl::Duration kTwinWaitInOwnDirectory = absl::Milliseconds(250);
 
-// All that etcd and etcdd 0.2 tell: whether some member of the owner's cluster answers at URLs
+// All that etcd tells: whether some member of the owner's cluster answers at URLs
 // that it lists as the owner's.
 bool MayAnswerAsOwner(Host& host, const Owner& owner, absl::Duration timeout) {
   const SurveyedPeer peer =

@@ -29,7 +29,7 @@ constexpr double kLearnerReadyPart = 0.9;
 // for the promotion in between is not refused.
 constexpr int kLearnerWaitTicks = 10;
 constexpr absl::Duration kLearnerLookInterval = absl::Milliseconds(5);
-// The context of a removal by a repair. Members of etcd and of etcdd 0.2 do not read it.
+// The context of a removal by a repair. Members of etcd do not read it.
 constexpr char kRemovalForRepair[] = R"({"etcddRepair":true})";
 
 // What a peer answers to a promotion it refused, back as the error it was (http-endpoints.md).

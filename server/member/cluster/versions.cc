@@ -87,6 +87,14 @@ void Versions::Remember(const Answer& answer) {
     etcd_members_.insert(id);
     if (parts_.on_etcd) parts_.on_etcd();
   }
+  const absl::Status supported = membership::CheckNotTooOld(
+      absl::StrCat("member ", base::LogId(id), " runs"), answer.version->etcdd_version);
+  if (supported.ok()) {
+    too_old_members_.erase(id);
+  } else if (too_old_members_.insert(id).second) {
+    ETCDD_LOG(kError, "a member runs an unsupported version; stop it or upgrade it",
+              {{"remote-member-id", base::LogId(id)}, base::LogField(supported)});
+  }
   feature_levels_max_[id] = answer.version->feature_level_max;
   if (answer.version->feature_level_max < parts_.cluster->feature_level()) {
     ETCDD_LOG(kWarn,
@@ -202,29 +210,6 @@ bool Versions::OthersSupport(mvcc::FeatureLevel level) const {
     if (member.id == parts_.cluster->local_member_id()) return true;
     const auto told = feature_levels_max_.find(member.id);
     return told != feature_levels_max_.end() && told->second >= level;
-  });
-}
-
-// Only releases from 1.0 on give a cluster a bootstrap id: in the founder's log entry, or once all
-// members have answered as such a release (ADR 0024). Its first revision stays set until an older
-// program is seen. An upgraded cluster has no first revision, so it does not record a rollback of
-// a member to 0.2. For that rollback, no member may run with `auto` (early-releases.md).
-bool Versions::RecordsRuleOutFirstRelease() const {
-  if (parts_.network->peers == nullptr) return false;
-  const membership::BootstrapId id = parts_.network->peers->IdentityFor(0).bootstrap;
-  return id.known() && (id.first_revision != 0 || parts_.is_auto);
-}
-
-bool Versions::MayBeBesideFirstRelease() const {
-  if (parts_.cluster->feature_level() > 0) return false;
-  return std::ranges::any_of(parts_.cluster->members(), [&](const membership::Member& member) {
-    if (member.id == parts_.cluster->local_member_id()) return false;
-    const auto told = feature_levels_max_.find(member.id);
-    if (told != feature_levels_max_.end()) {
-      return told->second == 0 && !etcd_members_.contains(member.id);
-    }
-    return !RecordsRuleOutFirstRelease() && !member.client_urls.empty() &&
-           !parts_.network->ActiveSince(member.id).has_value();
   });
 }
 

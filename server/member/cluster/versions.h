@@ -36,7 +36,6 @@ class Versions {
     MemberCore* member = nullptr;
     std::function<void()> on_etcd = nullptr;             // a member has answered that it runs etcd
     std::function<void()> on_no_bootstrap_id = nullptr;  // a member's program has none
-    bool is_auto = false;  // this member runs with --initial-cluster-state=auto
   };
   // `joined`: as EtcdServerOptions::joined_release.
   Versions(const Parts& parts, std::optional<membership::Release> joined, Timeouts timeouts = {})
@@ -65,10 +64,6 @@ class Versions {
   // Whether every other member supported this level when it last answered; false while one has not
   // answered yet. The same caution holds.
   bool OthersSupport(mvcc::FeatureLevel level) const;
-  // Whether a member ran etcdd 0.2 when it last answered, or may run it: it has not answered since
-  // this one started, and the cluster's records do not rule that release out. The same caution
-  // holds.
-  bool MayBeBesideFirstRelease() const;
 
   // OK once this member has applied a feature level of at least `level`. What is proposed after
   // that reaches no program that is too old for it. The level never falls, so call this only for a
@@ -93,7 +88,6 @@ class Versions {
     std::optional<membership::PeerVersion> version;  // nullopt: it does not answer
   };
   using AnswersDone = absl::AnyInvocable<void(const std::vector<Answer>&)>;
-  bool RecordsRuleOutFirstRelease() const;
   bool HasNewConnection() const;
   void Remember(const Answer& answer);
   void AskOthers(AnswersDone done);
@@ -107,6 +101,7 @@ class Versions {
   const Timeouts timeouts_;
   std::set<uint64_t> etcd_members_;
   std::set<uint64_t> members_with_other_rules_;
+  std::set<uint64_t> too_old_members_;                         // as of their last answers
   std::map<uint64_t, mvcc::FeatureLevel> feature_levels_max_;  // by member
   // By member: when the connection began that stood at its last answer.
   std::map<uint64_t, std::optional<absl::Duration>> answered_on_;

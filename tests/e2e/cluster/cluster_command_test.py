@@ -9,7 +9,6 @@ import unittest
 
 import polling
 import relay
-import released
 import s3_mock
 import s3_servers
 from manual import cluster_case, machine, page
@@ -309,16 +308,30 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do(APPLY)
         self.assert_value(desk, "greeting", "hello", "https://10.0.0.1:2379")
 
-    def test_members_of_earlier_releases_with_a_backup(self):
-        self.mount_share()
-        self.desk = self.machine("desk")
-        for number, commit in enumerate(("1bfefc37", "74b16e77"), 1):
-            m = self.machine(f"m{number}")
-            for name in "etcdd", "etcddutl":
-                m.install_copy(name, released.program(commit, name))
-        self.desk.do("etcddutl init m1=10.0.0.1 m2=10.0.0.2 --backup-url file:///mnt/backups/etcd")
-        self.desk.do(f"touch etcdd.deb && {APPLY} --package etcdd.deb && etcddutl cluster status")
-        self.desk.do(f"{NEW_SETTING} && {APPLY} --allow-downtime && etcddutl cluster status")
+    def test_programs_that_are_too_old(self):
+        desk, m1 = self.create(1)
+        before = self.processes(), m1.do("sha256sum /etc/etcdd/* /etc/default/etcdd")
+        desk.do(f"{NEW_SETTING} && etcdctl snapshot save s.db && scp -r cluster/m1 m1:")
+        desk.do("mkdir etcdd-v1.4.0-linux-amd64 && tar -czf old.tar.gz etcdd-v1.4.0-linux-amd64")
+        apply, restore = APPLY + " --allow-downtime", "etcddutl cluster restore --yes s.db"
+        by_hand = "scp old.tar.gz m1: && ssh m1 sh m1/install.sh"
+        for command in f"{apply} --package", f"{restore} --package", by_hand:
+            self.fails(command + " old.tar.gz", "the package has etcdd 1.4.0, which is too old")
+
+        def announce_1_4(name, argument, text):
+            m1.install_copy(name, os.path.abspath(self.programs()[name]))
+            self.wrap_program(m1, name, f'[ "$1" != {argument} ] || exec echo "{text}: 1.4.0"')
+
+        announce_1_4("etcddutl", "version", "etcddutl version")
+        for command in by_hand, apply, restore:
+            self.fails(command, "etcddutl is older than 1.5.0")
+        announce_1_4("etcdd", "--version", "etcdd Version")
+        for command in apply, apply + " --package etcdd.deb", restore, "etcddutl cluster status":
+            self.fails(command, "the machine of m1 has etcdd 1.4", "to 1.5.0 first")
+        self.assertEqual((self.processes(), m1.do("sha256sum /etc/etcdd/* /etc/default/etcdd")),
+                         before)
+        m1.do("systemctl stop etcdd")
+        self.assertIn("Start m1", desk.do(apply + " --package etcdd.deb --dry-run"))
 
     def test_a_half_installed_machine(self):
         desk, _ = self.create(1)

@@ -331,30 +331,21 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.fails(RESTORE + " s.db", "had taken effect")
         desk.do(RESTORE + " s.db && etcdctl role get app")
 
-    def test_the_record_of_an_earlier_release(self):
-        desk, m1, m2 = self.create(2)
+    def test_the_restore_of_an_old_tool_is_refused(self):
+        desk, m1 = self.create(1)
         desk.do(SAVE)
-        flags = "--initial-cluster=m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380"
+        before = self.processes()
         request = desk.do("sha256sum s.db").split()[0] + "  "
-        record = f"01\n{request}\nrevision 2 of s.db, bumped to 2000000000\n{flags}\n"
-        for has_restored in False, True:
-            for m in self.members:
-                m.write("/etc/etcdd/.restore", record)
-                m.do("systemctl disable --now etcdd")
-            if not has_restored:
-                desk.do(ABORT)
-                self.assert_all_have("later")
-        m1.do(f"etcddutl restore --env-file /etc/default/etcdd --yes {desk.path('s.db')}")
-        m1.write("/etc/etcdd/.restore", record + "restored\n")
-        self.fails(ABORT, "an earlier release has restored m1")
-        self.assertEqual(m2.servers(), [])
-        self.wrap_program(m2, "mv", FAILS)
-        m2.write("/run/fails", "*phase.marking")
-        self.assertNotIn("--abort", self.fails(RESTORE + " s.db", "The restore has not ended"))
-        self.fails(ABORT, "an earlier release has restored m1")
-        m2.do("rm /run/fails")
-        self.assertNotIn("Warning", desk.do(RESTORE + " s.db"))
-        self.assert_all_have("hello")
+        record = (f"01\n{request}\nrevision 2 of s.db, bumped to 2000000000\n"
+                  "--initial-cluster=m1=https://10.0.0.1:2380\n")
+        # 1.4.0 writes the first two. 1.5.0 writes the last when it takes such a restore over.
+        for end in "", "restored\n", "2000000000 follows ran\n":
+            m1.write("/etc/etcdd/.restore", record + end)
+            for command in RESTORE + " s.db", ABORT:
+                self.fails(command, "has begun a restore on m1", "with the etcddutl of 1.5.0")
+            self.assertEqual(m1.do("cat /etc/etcdd/.restore"), record + end)
+        self.assertEqual(self.processes(), before)
+        self.assert_value(desk, "greeting", "later")
 
     def test_a_snapshot_twice(self):
         desk, m1 = self.create(1)

@@ -1,14 +1,44 @@
 #!/usr/bin/env python3
-"""The commands of docs/upgrades.md, on directories and members that earlier releases have made."""
+"""The commands of docs/upgrades.md, and what a member does beside one that is too old."""
 
-import functools
 import json
 import os
 
+import polling
 import released
 from manual import reader
 
 _APPLY = "etcddutl cluster apply --yes"
+_DATA = "/var/lib/etcdd"
+_WAL = f"{_DATA}/member/wal"
+_REFUSAL = "runs etcdd 1.4, which is too old for this version. Upgrade all members to 1.5.0 first"
+# Answers at a peer port from the files in pages/. A page that is missing gets 503 with pages/other.
+_STAND_IN = """
+import http.server, pathlib
+
+class Peer(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_GET(self):
+        page = pathlib.Path("pages" + self.path)
+        body = (page if page.is_file() else pathlib.Path("pages/other")).read_bytes()
+        self.send_response(200 if page.is_file() else 404 if self.path[1:7] == "etcdd/" else 503)
+        self.send_header("X-Etcd-Cluster-ID", pathlib.Path("pages/id").read_text())
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_POST = do_GET
+
+http.server.ThreadingHTTPServer(("", 2380), Peer).serve_forever()
+"""
+
+
+def _etcdd(m, state):
+    return (f"etcdd --name {m.name} --data-dir {_DATA} --initial-cluster-state {state} "
+            "--initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380 "
+            f"--listen-peer-urls http://{m.ip}:2380 "
+            f"--initial-advertise-peer-urls http://{m.ip}:2380")
 
 
 class UpgradesPageTest(reader.PageTest):
@@ -21,67 +51,16 @@ class UpgradesPageTest(reader.PageTest):
             desk.do(f"ln -s {os.path.abspath(programs(name))} tree/{name}")
         desk.do(f"tar -chf {package} -C tree etcdd etcddutl")
 
-    def released_cluster(self, commit):
-        """By the commands of that release. The workstation then has the new tool."""
-        self.mount_share()
-        desk, machines = self.machine("desk"), self.three()
-        self.pack(desk, "old.deb", lambda name: released.program(commit, name))
-        self.pack(desk, "etcdd_new.deb", self.programs().get)
-        desk.do(f"{released.program(commit, 'etcddutl')} init m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 "
-                "--backup-url file:///mnt/backups/etcd && install -d -o etcdd /mnt/backups/etcd")
-        desk.do(f"{released.program(commit, 'etcddutl')} init client app && cp -r cluster/app app")
-        for m in machines:
-            for name in "etcdd", "etcddutl":
-                m.install_copy(name, released.program(commit, name))
-            desk.do(f"scp -r cluster/{m.name} old.deb {m.name}: && "
-                    f"ssh {m.name} sh {m.name}/install.sh old.deb")
-        desk.do(". cluster/admin/etcdctl.env")
-        desk.insist("etcdctl endpoint health && etcdctl put greeting hello")
-        return desk, machines
-
     def assert_all_run(self, program, desk, machines):
         for m in machines:
             pid, = m.servers()
             m.do(f"cmp /proc/{pid}/exe {os.path.abspath(program)}")
             self.assert_value(desk, "greeting", "hello", f"https://{m.ip}:2379")
 
-    def change_and_upgrade(self, commit):
-        desk, machines = self.released_cluster(commit)
-        before = [m.servers() for m in machines]
-        desk.do(f"etcddutl init renew && {_APPLY}")
-        desk.insist("etcddutl cluster status")
-        self.assertEqual([m.servers() for m in machines], before)
-        machines[0].do("test ! -e m1/peer.secret")
-
-        desk.do(f"etcddutl init revoke app && {_APPLY}")
-        desk.insist("! curl -sf --cacert app/ca.crt --cert app/client.crt --key app/client.key "
-                    "https://10.0.0.1:2379/version")
-        desk.do("sed -i '$a ETCD_KEY_FILE=/etc/etcdd/absent' cluster/*/etcdd.env")
-        self.assertIn("It runs with its earlier files again", desk.run(_APPLY)[1])
-        desk.do("sed -i '$d' cluster/*/etcdd.env")
-
-        self.follow(self.below("Upgrade a cluster"), desk)
-        self.assert_all_run(self.programs()["etcdd"], desk, machines)
-        # A new directory has this setting, which the old release does not know.
-        desk.do("sed -i '$a ETCD_AUTO_COMPACTION_MIN_RETENTION=5m' cluster/*/etcdd.env")
-        desk.do(_APPLY + " --package old.deb")
-        self.assert_all_run(released.program(commit), desk, machines)
-        return desk, machines
-
-    def test_from_1_2(self):
-        self.change_and_upgrade("dd0a5ec8")
-
-    def test_from_1_3(self):
-        desk, machines = self.change_and_upgrade("1bfefc37")
-        for m in machines:
-            m.hide_programs_from_ssh()
-        self.follow(self.below("Upgrade a cluster"), desk)
-        self.assert_all_run(self.programs()["etcdd"], desk, machines)
-
-    def test_from_1_4_with_a_standby(self):
+    def test_from_the_previous_release_and_back(self):
         self.mount_share()
         desk, machines = self.machine("desk"), [*self.three(), self.machine("m4")]
-        old = functools.partial(released.program, "74b16e77")
+        old = released.program
         self.pack(desk, "old.deb", old)
         self.pack(desk, "etcdd_new.deb", self.programs().get)
         for m in machines:
@@ -104,10 +83,79 @@ class UpgradesPageTest(reader.PageTest):
                         f"grep -E '\"revision\": ?{revision}\\b'")
             desk.insist("etcddutl cluster status")
 
+        before = [m.servers() for m in machines]
+        desk.do(f"etcddutl init renew && {_APPLY}")
+        self.assertEqual([m.servers() for m in machines], before)
         self.follow(self.below("Upgrade a cluster"), desk)
         assert_cluster_runs(self.programs()["etcdd"], "upgraded")
+        desk.insist(f"{old('etcddutl')} cluster status")
         desk.do(_APPLY + " --package old.deb")
         assert_cluster_runs(old("etcdd"), "rolled-back")
+
+    def test_a_volume_that_was_left_behind(self):
+        m = self.machine("m1")
+        m.serve(f"etcd --data-dir {_DATA}")
+        m.do("etcdctl put k old")
+        m.end()
+        m.do(f"cp -a {_WAL} /var/lib/disk")
+        m.serve(f"etcdd --data-dir {_DATA} --take-over-etcd-data")
+        m.do("etcdctl put k new")
+        m.end()
+        m.do(f"mv {_DATA}/member/member.etcd {_DATA}")
+        m.do(f"rm {_DATA}/member.etcd/wal/* && mount --bind /var/lib/disk {_WAL}")
+        self.follow(self.below("A volume that an earlier release left behind"), m)
+        m.serve(f"etcdd --data-dir {_DATA}")
+        self.assert_value(m, "k", "new")
+        m.do(f"mountpoint {_WAL}")
+
+    def start_stand_in(self, m, **pages):
+        """Returns the file in which it logs each request."""
+        for name, text in {"id": "0", "other": "", **pages}.items():
+            m.write(f"pages/{name}", text)
+        m.write("peer.py", _STAND_IN)
+        log = m.start("python3 peer.py")
+        m.insist(f"curl -s http://{m.ip}:2380/id")
+        return log
+
+    def test_a_member_neither_starts_nor_joins_beside_one_that_is_too_old(self):
+        m1, m2 = self.machine("m1"), self.machine("m2")
+        for m in m1, m2:
+            m.launch(_etcdd(m, "new"))
+        for m in m1, m2:
+            m.await_servers()
+        header = json.loads(m1.do("etcdctl put k v -w json"))["header"]
+        version = json.loads(m1.do("curl -s http://10.0.0.2:2380/version"))
+        members = m1.do("curl -s http://10.0.0.2:2380/members")
+        m2.end()
+        m1.end()
+        requests = self.start_stand_in(m2, id=f"{header['cluster_id']:x}", members=members,
+                                       version=json.dumps(version | {"etcdd": "1.4.0"}))
+
+        def assert_refused(state):
+            code, output = m1.run(_etcdd(m1, state))
+            self.assertEqual(code, 1, output)
+            self.assertIn(_REFUSAL, output)
+            self.assertNotRegex(requests.read_text(), "POST|/raft")
+
+        log = m1.do(f"sha256sum {_WAL}/*.wal")
+        assert_refused("existing")
+        self.assertEqual(m1.do(f"sha256sum {_WAL}/*.wal"), log)
+        m1.do(f"mv {_DATA} /var/lib/kept")
+        assert_refused("auto")
+        m1.do(f"test ! -e {_WAL} && rm -r {_DATA} && mv /var/lib/kept {_DATA}")
+
+        # Only the version has kept it from starting.
+        m2.write("pages/version", json.dumps(version))
+        log = m1.start(_etcdd(m1, "existing"))
+        polling.until("its raft messages", lambda: "/raft" in requests.read_text())
+        self.assertNotIn("too old", log.read_text())
+
+    def test_an_empty_member_names_an_empty_one_that_is_too_old(self):
+        m1, m2 = self.machine("m1"), self.machine("m2")
+        self.start_stand_in(m2, other="this member is empty, id d1, proof 9f3c, attempt 3: why")
+        log = m1.start(_etcdd(m1, "auto"))
+        polling.until("the cause", lambda: "1.1 or older, which is too old" in log.read_text())
+        m1.do(f"test ! -e {_WAL}")
 
 
 if __name__ == "__main__":

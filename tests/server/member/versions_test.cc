@@ -63,31 +63,19 @@ TEST_F(VersionsTest, NothingIsRaisedWhileAMemberDoesNotAnswer) {
   EXPECT_EQ(Decide(), "");
 }
 
-TEST_F(VersionsTest, ItKnowsWhetherTheFirstReleaseMayBeThere) {
-  EXPECT_TRUE(versions_.MayBeBesideFirstRelease()) << "the others are away";
-  Answer(Says("3.7.1", /*is_etcdd=*/false), Says("3.7.1"));
-  Decide();
-  EXPECT_TRUE(versions_.MayBeBesideFirstRelease());
-  Answer(Says("3.7.1", /*is_etcdd=*/false), Says("3.7.1", /*is_etcdd=*/false));
-  Decide();
-  EXPECT_FALSE(versions_.MayBeBesideFirstRelease());
-}
-
-TEST_F(VersionsTest, TheBootstrapIdShowsThatASilentMemberIsNotOfTheFirstRelease) {
-  const Versions with_auto({&strand_, &cluster_, &network_, &core_, nullptr, nullptr, true},
-                           std::nullopt);
-  EXPECT_TRUE(with_auto.MayBeBesideFirstRelease()) << "the upgrade has not ended";
-  membership::PeerIdentity own;
-  own.bootstrap.state = membership::BootstrapId::State::kKnown;
-  peers_.Identify(own);
-  EXPECT_FALSE(with_auto.MayBeBesideFirstRelease());
-  EXPECT_TRUE(versions_.MayBeBesideFirstRelease()) << "the cluster has had an older program";
-  own.bootstrap.first_revision = 1;
-  peers_.Identify(own);
-  EXPECT_FALSE(versions_.MayBeBesideFirstRelease());
-  Answer(Says("3.7.1"), Says("3.7.1"));
-  Decide();
-  EXPECT_TRUE(versions_.MayBeBesideFirstRelease()) << "an answer counts more than the record";
+TEST_F(VersionsTest, AMemberThatIsTooOldIsReportedOnce) {
+  const auto log_beside = [this](const char* version) {
+    Answer(
+        Says("3.7.1", /*is_etcdd=*/false),
+        absl::StrCat(R"({"etcdserver":"3.7.1","etcdcluster":"3.7.0","etcdd":")", version, "\"}"));
+    ::testing::internal::CaptureStderr();
+    Decide();
+    return ::testing::internal::GetCapturedStderr();
+  };
+  EXPECT_EQ(log_beside("1.5.0").find("too old"), std::string::npos);
+  EXPECT_NE(log_beside("1.4.0").find("member 3 runs etcdd 1.4, which is too old"),
+            std::string::npos);
+  EXPECT_EQ(log_beside("1.4.0").find("too old"), std::string::npos);
 }
 
 TEST_F(VersionsTest, OnlyALeaderAsksEveryFourSeconds) {

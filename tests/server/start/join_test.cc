@@ -45,7 +45,7 @@ class JoinTest : public ::testing::Test {
                          "]\n"));
       Serve(
           url, "/version",
-          absl::StrCat(R"({"etcdserver":"3.7.1","etcdcluster":")", version, R"(","etcdd":"0.1"})"));
+          absl::StrCat(R"({"etcdserver":"3.7.1","etcdcluster":")", version, R"(","etcdd":"1.5"})"));
       Serve(url, "/downgrade/enabled", "false");
     }
   }
@@ -337,8 +337,26 @@ TEST_F(JoinTest, ReleasesOfEtcdThatCanBeJoined) {
 TEST_F(JoinTest, UndecidedMembersAreSkippedButOneMustKnow) {
   ServeCluster("not_decided");
   EXPECT_FALSE(Join().ok());
-  Serve("http://h:2", "/version", R"({"etcdserver":"3.7.1","etcdcluster":"3.7.0","etcdd":"0.1"})");
+  Serve("http://h:2", "/version", R"({"etcdserver":"3.7.1","etcdcluster":"3.7.0","etcdd":"1.5"})");
   EXPECT_TRUE(Join().ok());
+}
+
+TEST_F(JoinTest, AMemberBefore150IsTooOld) {
+  ServeCluster();
+  const auto join_beside = [this](const char* version) {
+    Serve("http://h:2", "/version",
+          absl::StrCat(R"({"etcdserver":"3.7.1","etcdcluster":"3.7.0","etcdd":")", version, "\"}"));
+    return Join().status();
+  };
+  for (const char* version : {"0.1.0", "1.1.0", "1.4.9+1a2b3c4d"}) {
+    const absl::Status refused = join_beside(version);
+    EXPECT_TRUE(absl::IsFailedPrecondition(refused)) << version;
+    EXPECT_TRUE(absl::StrContains(refused.message(), "(http://h:2) runs etcdd ")) << refused;
+    EXPECT_TRUE(absl::StrContains(refused.message(), "to 1.5.0 first")) << refused;
+  }
+  for (const char* version : {"1.5.0", "1.5.0+1a580e3d", "1.10.0", "2.0.0"}) {
+    EXPECT_EQ(join_beside(version), absl::OkStatus()) << version;
+  }
 }
 
 TEST_F(JoinTest, TheFeatureLevelMustBeKnown) {
@@ -347,7 +365,7 @@ TEST_F(JoinTest, TheFeatureLevelMustBeKnown) {
     Serve("http://h:2", "/version",
           absl::StrCat(R"({"etcdserver":"3.7.1","etcdcluster":")",
                        membership::FeatureLevelText(level),
-                       R"(","etcdd":"0.1","etcdd-cluster":"3.7.0"})"));
+                       R"(","etcdd":"1.5","etcdd-cluster":"3.7.0"})"));
     EXPECT_EQ(Join().status(), mvcc::CheckFeatureLevel(level));
   }
 }

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/membership/legacy_answers.h"
+#include "server/membership/waiting_answers.h"
 
 namespace etcdd::sim {
 namespace {

@@ -35,6 +35,7 @@ $(call nightly,$(PROCESS_PARTS)): deps-test deps-go
 
 $(call nightly,$(ECOSYSTEM_PARTS)): deps-test deps-go
 	@$(call compile,release,etcdd etcddutl etcdd_pages)
+	tests/e2e/build_released.sh
 	@$(call run_part,1)
 
 $(call nightly,$(SIMULATOR_PARTS)): deps-test
@@ -45,6 +46,7 @@ $(call nightly,$(SIMULATOR_PARTS)): deps-test
 nightly-guests-arm64: dist
 $(call nightly,$(GUEST_PARTS)): deps-test deps-go package
 	$(call install_missing,$(call listed,packages-guests.txt))
+	tests/e2e/build_released.sh
 	@$(call run_part,1)
 
 nightly-mutation: deps-test
@@ -62,7 +64,7 @@ nightly-lint nightly-includes: deps-test
 	$(run_linters)
 
 nightly-arm64: deps-test
-	packaging/in_debian.sh bookworm test-arm64
+	packaging/in_debian.sh bookworm test-arm64 CI=true
 
 # Two builds in fresh containers and at different paths must give the same tarballs.
 nightly-reproducible: deps-dist

@@ -399,7 +399,7 @@ def run_seeds(seeds, pair, requests, trace, seconds):
     for seed in seeds:
         start = time.monotonic()
         if start - began > seconds:
-            print(f"{seconds} s are over: {len(seeds) - seed + 1} seeds are left out")
+            print(f"{seconds} s are over: {seeds[-1] - seed + 1} seeds are left out")
             break
         right, run = run_seed(seed, pair, requests, trace)
         print(f"seed {seed}: {'ok' if right else 'failed'}, {run.allowed} allowed, "

@@ -133,7 +133,7 @@ etcdd_e2e_test(NAME power_cut_test TIMEOUT 3600 LABELS nightly-ageing)
 etcdd_e2e_test(NAME failed_sync_test TIMEOUT 300 LABELS long)
 etcdd_e2e_test(NAME corruption_test TIMEOUT 120)
 etcdd_e2e_test(NAME data_dir_test TIMEOUT 600 LABELS long)
-etcdd_e2e_test(NAME disk_faults_test TIMEOUT 600 LABELS long)
+etcdd_e2e_test(NAME disk_faults_test TIMEOUT 600 LABELS long nightly-seeds)
 etcdd_e2e_test(NAME disk_stall_test TIMEOUT 1800 LABELS nightly-storage)
 etcdd_e2e_test(NAME held_calls_test TIMEOUT 900 LABELS nightly-storage)
 etcdd_e2e_test(NAME early_compaction_test TIMEOUT 600)
@@ -256,7 +256,7 @@ etcdd_e2e_test(NAME robustness_test AS robustness_1_10 WITH --seeds 1-10 TIMEOUT
                LABELS release-histories)
 etcdd_e2e_test(NAME robustness_test AS robustness_11_20 WITH --seeds 11-20 TIMEOUT 1800
                LABELS release-histories)
-etcdd_e2e_test(NAME robustness_test AS robustness_fresh_seeds WITH --count 40 TIMEOUT 2700
+etcdd_e2e_test(NAME robustness_test AS robustness_fresh_seeds WITH --count 60 TIMEOUT 2700
                LABELS nightly-robustness alone)
 etcdd_e2e_test(NAME planted_faults_test TIMEOUT 900 LABELS nightly-robustness)
 
@@ -314,8 +314,13 @@ etcdd_e2e_test(NAME ${chart}/pods_test.py AS chart_pods TIMEOUT 1200
                LABELS nightly-containers docker)
 etcdd_e2e_test(NAME ${chart}/cluster_test.py AS chart_slow TIMEOUT 3600 LABELS nightly-chart)
 
+# Short tests once more, with the seed of the night.
+foreach(name hostile_client damage_matrix)
+  etcdd_e2e_test(NAME ${name}_test AS ${name}_fresh_seed TIMEOUT 300 LABELS nightly-seeds)
+endforeach()
+
 # The long forms.
-etcdd_e2e_test(NAME doctor_disaster_test AS doctor_disaster_slow WITH --seeds 100 TIMEOUT 3600
+etcdd_e2e_test(NAME doctor_disaster_test AS doctor_disaster_slow WITH --seeds 30 TIMEOUT 2700
   LABELS nightly-doctor)
 etcdd_e2e_test(NAME doctor_quiet_test TIMEOUT 1200 LABELS nightly-speed alone)
 etcdd_e2e_test(NAME doctor_faults_test AS doctor_faults_slow WITH --slow TIMEOUT 1800

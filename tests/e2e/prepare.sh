@@ -36,8 +36,6 @@ robustness/checker/build.sh
 ./build_etcd.sh 3.6.4
 ./build_etcd.sh 3.6.4 etcdutl
 ./build_etcd.sh 3.7.4 etcdutl
-# Fills Go's cache for the etcdctl of the tarball.
-(cd "$root/packaging/etcdctl" && "$root/tests/go.sh" build -o /dev/null go.etcd.io/etcd/etcdctl/v3)
 # Without Docker its tests say that they are skipped.
 if docker info >/dev/null 2>&1; then
   "$root/docker/base-image.sh"
@@ -47,6 +45,8 @@ fi
 for release in 3.7.0 3.7.1 3.6.17 3.5.36; do
   ./build_etcd.sh "$release"
 done
+# Fills Go's cache for the etcdctl of the tarball.
+(cd "$root/packaging/etcdctl" && "$root/tests/go.sh" build -o /dev/null go.etcd.io/etcd/etcdctl/v3)
 ../bench/etcd37.sh clients
 ./build_versitygw.sh
 otlp_collector/build.sh

@@ -32,13 +32,15 @@ import seeds  # noqa: E402
 def begin(name):
     evidence.begin(name)
     member.alternate_io_threads(name)
+    member.surprising_ends.clear()
     random.seed(f"{seeds.choose()} {name}")
 
 
 def announce(name, error):
     """tests/report repeats a program only if each of its failures is out of time."""
-    is_late = out_of_time.explains(error) and not any(map(member.Member.has_crashed,
-                                                          list(evidence.members)))
+    for each in list(evidence.members):
+        each.note_surprising_end()
+    is_late = out_of_time.explains(error) and not member.surprising_ends
     print(f"\n{'OUT OF TIME' if is_late else 'FAILED'}: {name}", flush=True)
 
 

@@ -23,9 +23,15 @@ OUTPUT_BYTES_MAX = str(64 << 20)
 REPEATED_LINES = 60
 # How tests/e2e/run.py reports a case that got no answer in time.
 OUT_OF_TIME = re.compile(r"^OUT OF TIME: ", re.MULTILINE)
-# How run.py, the simulators, GoogleTest and the differential tests report any other failure. Each
-# prints it at once, so the output has it even if the program hangs afterwards.
-OTHER_FAILURE = re.compile(r"FAILED: |^FAILED [^(]|: Failure$|^MISMATCH", re.MULTILINE)
+# How the programs report any other failure. Each prints it at once, so the output has it even if
+# the program hangs afterwards.
+OTHER_FAILURE = re.compile("|".join([
+    r"FAILED: ",  # run.py and the simulators
+    r": Failure$",  # GoogleTest
+    r"^MISMATCH|^FAILED [^(]",  # the comparisons with etcd
+    r"\.\.\. (FAIL|ERROR)$",  # unittest without run.py
+    r"--- FAIL",  # Go
+]), re.MULTILINE)
 
 
 @dataclass

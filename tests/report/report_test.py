@@ -23,6 +23,7 @@ unittest.main()
 """
 ONCE = """
 import os, time, unittest
+from out_of_time import NoAnswer
 is_first = not os.path.exists(__file__ + ".ran")
 open(__file__ + ".ran", "w").close()
 class Once(unittest.TestCase):
@@ -109,7 +110,7 @@ class ReportTest(unittest.TestCase):
         return f'"{RUN}" {script}'
 
     def test_a_program_that_ran_out_of_time_is_repeated_alone_and_named(self):
-        tests = {"case": self.failing_once(["raise TimeoutError"]), "plain": "true",
+        tests = {"case": self.failing_once(["raise NoAnswer"]), "plain": "true",
                  "whole": 'sh -c "! mkdir began || sleep 60"'}
         self.assertEqual(self.report(tests, words=("p", "-j3"), limited="whole"), (0, [
             "ran out of time, and was repeated alone: case",
@@ -126,12 +127,12 @@ class ReportTest(unittest.TestCase):
         def once(text):
             return f"sh -c \"! mkdir '{text}' || (echo '{text}' && sleep 60)\""
         tests = {"wrong": self.failing_once(["assert False"]),
-                 "also_late": self.failing_once(["raise TimeoutError", "assert False"]),
+                 "also_late": self.failing_once(["raise NoAnswer", "assert False"]),
                  "then_hangs": self.failing_once(["assert False", "time.sleep(60)"]),
                  "gtest": once("a.cc:1: Failure"), "simulator": once("seed 7 FAILED: lost"),
-                 "differential": once("MISMATCH: seed 7")}
-        code, lines = self.report(tests, words=("p", "-j6"),
-                                  limited="then_hangs gtest simulator differential", seconds=10)
+                 "differential": once("MISMATCH: seed 7"), "go": once("  --- FAIL: TestA"),
+                 "unittest": once("test_a ... FAIL")}
+        code, lines = self.report(tests, words=("p", "-j8"), limited=" ".join(tests), seconds=10)
         self.assertEqual((code, sorted(lines[:-1])), (1, sorted(f"FAILED: {n}" for n in tests)))
 
     def test_what_checked_nothing_fails(self):

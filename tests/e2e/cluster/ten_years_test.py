@@ -28,12 +28,13 @@ import api
 import backup_case
 import member
 import polling
+import seeds
 from checked_writer import CheckedWriter
 from manual import machine, reader
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--seeds", type=int, default=2)
-parser.add_argument("--first-seed", type=int, default=1)
+parser.add_argument("--first-seed", type=int, default=seeds.choose())
 OPTIONS, sys.argv[1:] = parser.parse_known_args()
 
 DAY_SECONDS = 86400

@@ -30,6 +30,8 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 _rng = random.SystemRandom()
 _CRASHES = (-signal.SIGABRT, -signal.SIGBUS, -signal.SIGFPE, -signal.SIGILL, -signal.SIGSEGV)
+# The members with such an end in the present test. A timeout that follows is no mere delay.
+surprising_ends = set()
 
 
 @functools.lru_cache(maxsize=20000)
@@ -143,6 +145,7 @@ class Member:
         self.process = None
         self.clients = []  # api.Client; they connect anew when a restarted member serves
         self._served_by = None
+        self._awaited = None
         self.log_path = os.path.join(self.scratch, "log")
 
     # --- processes
@@ -202,19 +205,24 @@ class Member:
     def alive(self):
         return self.process is not None and self.process.poll() is None
 
-    def has_crashed(self):
-        return self.process is not None and self.process.poll() in _CRASHES
+    def note_surprising_end(self):
+        """A crash is one, and so is any end that the test has not caused or waited for."""
+        code = self.process and self.process.poll()
+        if code in _CRASHES or (code is not None and self.process is not self._awaited):
+            surprising_ends.add(self)
 
     def kill(self):
         """SIGKILL, as a crash of the process."""
+        self.note_surprising_end()
         self.process.kill()
-        self.process.wait()
+        self.wait(None)
 
     def signal(self, number):
         self.process.send_signal(number)
 
     def wait(self, seconds=PATIENCE_SECONDS):
         """Waits for the process to end by itself; returns its exit code."""
+        self._awaited = self.process
         return self.process.wait(timeout=seconds)
 
     def terminate(self, seconds=PATIENCE_SECONDS):
@@ -230,6 +238,7 @@ class Member:
 
     def stop(self):
         """Ends the process in any state and removes the scratch directory."""
+        self.note_surprising_end()
         if self.alive():
             self.process.send_signal(signal.SIGCONT)
             self.kill()

@@ -1,10 +1,10 @@
 """Tells a test that ran out of time from one that has seen a wrong answer.
 
 A busy machine can cause the first kind, so tests/report repeats it. A wait that got answers, but
-never the right one, is of the second kind: a lost write looks like that.
+never the right one, is of the second kind: a lost write looks like that. So is a silent stream,
+socket or process: a lost event or a missing refusal looks like that.
 """
 
-import subprocess
 import sys
 
 
@@ -13,17 +13,17 @@ class NoAnswer(AssertionError):
 
 
 def _grpc_status(error):
-    """The code's name and the text of a failed call. Some tests run without grpc."""
+    """The code's name and the text of a failed unary call. Some tests run without grpc."""
     grpc = sys.modules.get("grpc")
-    if grpc and isinstance(error, grpc.RpcError) and hasattr(error, "code"):
+    if grpc and isinstance(error, grpc.Call) and not hasattr(error, "__next__"):
         return error.code().name, error.details() or ""
     return None, ""
 
 
 def _is_late(error):
     code, text = _grpc_status(error)
-    return (isinstance(error, (NoAnswer, TimeoutError, subprocess.TimeoutExpired))
-            or code == "DEADLINE_EXCEEDED" or (code == "UNAVAILABLE" and "timed out" in text))
+    return (isinstance(error, NoAnswer) or code == "DEADLINE_EXCEEDED"
+            or (code == "UNAVAILABLE" and "timed out" in text))
 
 
 def is_unanswered(result):

@@ -8,7 +8,7 @@ import tempfile
 import unittest
 
 _FAILING = """
-import case, grpc, polling, signal, unittest
+import api, case, grpc, polling, signal, unittest
 class Some(case.MemberTest):
     def setUp(self):
         self.m = self.member().start()
@@ -34,6 +34,13 @@ class Some(case.MemberTest):
         self.m.signal(signal.SIGABRT)
         self.m.wait()
         self.wait_for_key()
+    def test_exit(self):
+        with self.m:
+            self.m.signal(signal.SIGKILL)
+            self.wait_for_key()
+    def test_silent_watch(self):
+        request = api.WatchRequest(create_request={"key": b"k"})
+        list(self.kv.Watch(iter([request]), timeout=1))
     def test_wrong_and_then_late(self):
         try:
             self.fail()
@@ -54,8 +61,8 @@ class OutOfTimeTest(unittest.TestCase):
         self.assertEqual(re.findall("(?m)^OUT OF TIME: Some.test_(.*)", run.stdout),
                          ["late_call", "late_wait"], run.stderr)
         self.assertEqual(re.findall("(?m)^FAILED: Some.test_(.*)", run.stdout),
-                         ["crash", "missing_key", "missing_log_line", "refused_call",
-                          "repeated_assertion", "wrong_and_then_late"])
+                         ["crash", "exit", "missing_key", "missing_log_line", "refused_call",
+                          "repeated_assertion", "silent_watch", "wrong_and_then_late"])
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The commands of docs/kubernetes.md take the static pods of kubeadm to etcdd and back.
-FromEtcd370Test runs only if it is named: CI does not build its releases of etcd."""
+FromEtcd370Test runs only if it is named: only a nightly run builds its releases of etcd."""
 
 import datetime
 import json

@@ -14,6 +14,7 @@ import unittest
 import grpc
 
 import api
+import seeds
 from proxies import ProxyTest
 
 KEYS = [b"k0", b"k1", b"k2"]
@@ -34,7 +35,7 @@ class Chaos:
         return time.monotonic() > self.end
 
     def write(self):
-        rng = random.Random(1)
+        rng = random.Random(seeds.choose())
         with api.Client(self.address) as client:
             while not self.over():
                 try:
@@ -91,7 +92,7 @@ class GrpcProxyChaosTest(ProxyTest):
         threads += [threading.Thread(target=chaos.watch, args=(i,)) for i in range(WATCHERS)]
         for thread in threads:
             thread.start()
-        rng = random.Random(0)
+        rng = random.Random(seeds.choose() - 1)
         while not chaos.over():
             killed = rng.choice(cluster.members)
             killed.kill()

@@ -18,6 +18,7 @@ import grpc
 import api
 import damaged_files
 import logins
+import seeds
 from archive_case import ArchiveTest
 from archived import await_archived, verified_by
 
@@ -66,7 +67,7 @@ class FlippedBitTest(ArchiveTest):
             client = self.client(m.start())
         root = self.client(m, metadata=logins.log_in(client, "root"))
         root.UserDelete(api.message("AuthUserDeleteRequest")(name="ben"), timeout=20)
-        rng = random.Random(1)
+        rng = random.Random(seeds.choose())
         for i, key in enumerate([*keys, b"new", b"newer"]):
             last = root.put(key, rng.randbytes(6000 if i == 7 else 900))
             if i % 4 == 0:
@@ -143,7 +144,7 @@ class FlippedBitTest(ArchiveTest):
         copy(home, sample)
         self.folder.mkdir(exist_ok=True)
         copy(self.folder, self.path("first archive"))
-        rng = random.Random(1)
+        rng = random.Random(seeds.choose())
         outcomes = set()
         for path in sorted(filter(os.path.isfile, sample.rglob("*"))) * FLIPS_PER_FILE:
             end = damaged_files.data_end(path)

@@ -10,6 +10,7 @@ import faults
 import plans
 import recorded_case
 import seeds
+from out_of_time import NoAnswer
 
 
 def parse_seeds(text):
@@ -89,11 +90,12 @@ class Summary(unittest.TestCase):
         print(f"\n{OPTIONS.server}: {counts}", flush=True)
         if left_out := len(SEEDS) - len(PLANS):
             print(f"{left_out} seeds are left out, because their faults need etcdd")
-        self.assertTrue(by_verdict.pop("passed", []), "no history has passed")
-        self.assertLessEqual(len(by_verdict.pop("unproven", [])),
-                             len(PLANS) // HISTORIES_PER_UNPROVEN, "too many are unproven")
-        by_verdict.pop("skipped", [])  # the report names each, like any case that needs root
-        self.assertEqual(dict(by_verdict), {})
+        if by_verdict["failed"] or by_verdict["violation"]:
+            return  # each of those has failed as a case of its own
+        if len(by_verdict["unproven"]) > len(PLANS) // HISTORIES_PER_UNPROVEN:
+            raise NoAnswer("too many are unproven")
+        self.assertEqual(by_verdict["not run"], [])
+        self.assertTrue(by_verdict["passed"], "no history has passed")
 
 
 def load_tests(*_):

@@ -270,6 +270,23 @@ class UpgradeTest(ChartTest):
             spec = helm.render({"updateStrategy": given}).one("StatefulSet")["spec"]
             self.assertEqual(spec["updateStrategy"].get("rollingUpdate"), expected)
 
+    def test_a_release_that_began_with_chart_1_0_0_keeps_the_default_strategy(self):
+        name = "etcdd/default-update-strategy"
+        first = copy.deepcopy(self.old)
+        del first.one("StatefulSet")["spec"]["updateStrategy"]["rollingUpdate"]
+        marked = copy.deepcopy(self.old)  # it has the partition that Kubernetes sets
+        marked.one("StatefulSet")["metadata"]["annotations"] = {name: "true"}
+        partition = setting("updateStrategy.rollingUpdate.partition", 0)
+        for old, values, omits in ((first, {}, True), (marked, {}, True),
+                                   (marked, partition, False), (self.old, {}, False)):
+            new = upgrade(old, self.three, values).one("StatefulSet")
+            self.assertEqual("updateStrategy" not in new["spec"], omits)
+            self.assertEqual(new["metadata"].get("annotations", {}).get(name),
+                             "true" if omits else None)
+        on_delete = setting("updateStrategy.type", "OnDelete")
+        self.assert_refused("updateStrategy.type", self.three, on_delete, live=marked.objects)
+        upgrade(self.old, self.three, on_delete)
+
     def test_it_waits_only_for_young_pods(self):
         for ready, available, waits in (3, 0, True), (2, 1, True), (3, 2, False), (0, 0, False):
             old = copy.deepcopy(self.old)

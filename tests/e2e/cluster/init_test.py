@@ -14,6 +14,7 @@ import tempfile
 import unittest
 
 import backup_case
+import released
 
 THREE = "m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3"
 DAY_SECONDS = 86400
@@ -324,6 +325,31 @@ class InitTest(unittest.TestCase):
         self.assertIn("ETCD_CLIENT_CRL_FILE", self.variables("m1/etcdd.env"))
         self.rotate()
         self.assertNotIn("Warning", self.init("revoke app"))
+
+    def test_the_stored_directories_of_earlier_releases(self):
+        """Their certificates lasted one day. Their CAs last until January 2047."""
+        for commit in "dd0a5ec8", "1bfefc37", "74b16e77":
+            with self.subTest(commit):
+                shutil.rmtree(self.dir, ignore_errors=True)
+                facts = released.unpack(f"{commit}-init", self.home)
+                ca, secrets = self.x509("ca/ca.crt", "-fingerprint"), self.secrets()
+                serials = {*facts["revoked"], self.serial("app")}
+                self.init("verify --dir cluster/m1")
+                self.init("renew --days 1")
+                serials.add(self.serial("app"))
+                self.init("add m4=10.0.0.4 --days 1")
+                self.init("revoke app")
+                self.assertEqual(len(serials), len(facts["revoked"]) + 2)
+                for name in "m1", "m4":
+                    self.init(f"verify --dir cluster/{name}")
+                    self.verify(f"{name}/server.crt", "-purpose", "sslserver")
+                    self.assertEqual(self.listed(name), ["m1", "m2", "m3", "m4"])
+                    self.assertEqual(self.revoked(name), serials)
+                    self.assertIn("ETCD_CLIENT_CRL_FILE", self.variables(f"{name}/etcdd.env"))
+                for file in "peer.secret", "install.sh":
+                    self.output("cmp", self.dir / "m1" / file, self.dir / "m4" / file)
+                self.assertEqual(self.x509("m4/ca.crt", "-fingerprint"), ca)
+                self.assertLess(secrets, self.secrets())
 
     def test_a_rotation_keeps_its_order_and_replaces_all_keys(self):
         self.init("m1=a")

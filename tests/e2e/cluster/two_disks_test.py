@@ -24,17 +24,22 @@ class TwoDisksTest(AutoCase):
                         lambda: os.path.exists(f"{self.m.data_dir}/member/snap/etcdd.owner"))
         self.m.terminate()
 
-    def test_the_data_disk_is_lost_and_returns(self):
-        disk = self.m.data_dir
+    def assert_heals_twice(self, disk, kept):
         os.rename(disk, disk + ".away")
         self.m.launch()
         self.assertNotIn(self.assert_whole(self.members)[2], self.ids)
-        self.assertTrue(glob.glob(f"{self.m.data_dir}/member.removed/wal/*.wal"))
+        self.assertTrue(glob.glob(f"{self.m.data_dir}/member.removed/{kept}"))
         self.stop_member()
         shutil.rmtree(disk)
         os.rename(disk + ".away", disk)
         self.m.launch()
         self.assertEqual(self.assert_whole(self.members)[:2], self.ids[:2])
+
+    def test_the_wal_disk_is_lost_and_returns(self):
+        self.assert_heals_twice(self.wal, "snap/etcdd.db/CURRENT")
+
+    def test_the_data_disk_is_lost_and_returns(self):
+        self.assert_heals_twice(self.m.data_dir, "wal/*.wal")
 
     def test_a_wrong_wal_directory_is_no_lost_disk(self):
         self.m.args[-1] += "-mistyped"

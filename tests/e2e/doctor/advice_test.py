@@ -77,6 +77,14 @@ class Remedies(Operator):
         self.follow(m, self.said(m, "If the disk is lost"), "If the disk is lost, ", others)
         self.assert_one_cluster()
 
+    def test_admit_member_that_was_removed_while_it_was_down(self):
+        self.form(3)
+        m, *others = self.members
+        self.remove(m, *others)
+        self.start(m)
+        self.follow(m, self.said(m, "member add"), "To admit it again, |" + JOIN, others)
+        self.assert_one_cluster()
+
     def test_replace_member_that_is_corrupt_and_removed(self):
         self.form(3)
         m, *others = self.members
@@ -218,14 +226,6 @@ class InitTest(Remedies, setups.InitSetup):
     def lose_disk(self, m):
         self.stop(m)
         m.do("rm -r /var/lib/etcdd/*")
-
-    def test_admit_member_that_was_removed_while_it_was_down(self):
-        self.form(3)
-        m, *others = self.members
-        self.remove(m, *others)
-        self.start(m)
-        self.follow(m, self.said(m, "member add"), "To admit it again, |" + JOIN, others)
-        self.assert_one_cluster()
 
     def test_overrule_failover_to_take_another_one_back(self):
         self.form(3)

@@ -144,6 +144,11 @@ class PackageTest(case.ClusterTest):
     def test_the_page_s_way_from_debian_s_etcd(self):
         self.apt("install etcd-server etcd-client")
         self.on_machine("etcdctl put k v")
+        self.apt("install /packages/old.deb")
+        self.on_machine("! systemctl is-enabled etcdd")
+        # As the package of 1.1.0 leaves it: enabled, and without the guard.
+        self.on_machine("rm /etc/systemd/system/etcdd.service.d/beside-etcd.conf; "
+                        "systemctl enable etcdd")
         self.apt("install /packages/etcdd.deb")
         self.on_machine("systemctl stop etcd && ! systemctl is-enabled etcdd")
         self.on_machine("! systemctl start etcdd")

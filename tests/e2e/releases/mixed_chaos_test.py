@@ -1,11 +1,11 @@
 """A cluster changes from etcd to etcdd and back while members of both kinds are killed and paused.
-In-place migrations meet kills and full disks. Clients and watchers must see one history, all
-members hold the same in the end, and each of them starts again.
+In-place migrations meet kills, partitions and full disks. Clients and watchers must see one
+history, all members hold the same in the end, and each of them starts again.
 
   mixed_chaos_test.py                     etcd 3.7
   mixed_chaos_test.py --slow 3.5 3.6 3.7  these releases, and every member changes, both ways
 
-Exit code 77: etcd cannot be built here (build_etcd.sh). The full disks need root.
+Exit code 77: etcd cannot be built here (build_etcd.sh). Networks and disks need root.
 """
 
 import os
@@ -15,10 +15,12 @@ import unittest
 
 import member
 import mixed_case
+import netns
 import small_disk
 from chaos_case import SLOW
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_under_load
 
+_NO_NETWORK = netns.usable()
 _CHANGES = 3 if SLOW else 1
 # Room for two segments of the log, and then some.
 _DISK_MIB = 400
@@ -105,6 +107,27 @@ class MixedChaosTest(MixedCase):
             victim.kill()
             load.progress(20)
             self.back_again(victim)
+            self.compare(cluster.members)
+        self.finish(cluster, load)
+
+    @unittest.skipIf(_NO_NETWORK, _NO_NETWORK)
+    def test_in_place_while_cut_off(self):
+        """A member is cut off, falls behind, and is taken over before the network returns."""
+        net = netns.Network(3)
+        self.addCleanup(net.close)
+        cluster, load = self.chaos(3, *ETCD_FLAGS, places=net.places,
+                                   kind=kind_under_load(self.release))
+        for old in list(cluster.members):
+            net.isolate(net.hosts.index(old.host))
+            load.progress(20)
+            old.kill()
+            heir = self.heir(old).launch()
+            time.sleep(self.rng.random() * 3)
+            load.progress(20)
+            net.heal()
+            heir.wait_for_log(heir.ready)
+            self.renew(heir)
+            self.replaced(cluster, load, old, heir)
             self.compare(cluster.members)
         self.finish(cluster, load)
 

@@ -280,10 +280,14 @@ class MixedRequestsTest(MixedCase):
         if self.all_have_all:
             return
         read = rpc.RangeRequest(key=b"\0", count_only=True)
+        known = self.source.store.revision
         calls = [self.wires[m].start("Range", read, self.login(ROOT)) for m in self.all]
         for m, call in zip(self.all, calls):
             answer = call.answer()
-            if not answer.ok:  # also when an alarm forbids to read
+            if answer.ok:
+                self.assertGreaterEqual(answer.reply.header.revision, known,
+                                        f"a stale read at {m.name}")
+            else:  # also when an alarm forbids to read
                 answer = self.settled(m, "AuthStatus", rpc.AuthStatusRequest(), self.login(ROOT))
             header = getattr(answer.reply, "header", None)
             if header is not None:

@@ -10,14 +10,15 @@ TRAFFICS = ("etcd-put", "etcd-delete", "etcd-put-delete-lease", "kubernetes",
 @dataclasses.dataclass(frozen=True)
 class Kind:
     """A kind of fault. `name` is a method of faults.Faults, which gets one of the `variants`.
-    `needs` is what the members must be started with. With `logs_errors`, members may log errors
-    and report corrupt files."""
+    `needs` is what the members must be started with. With `logs_errors`, members may log errors.
+    With `corrupts`, they may report corrupt files."""
 
     name: str
     variants: tuple[str, ...]
     needs: str = ""
     works_on_etcd: bool = True
     logs_errors: bool = False
+    corrupts: bool = False
 
 
 _ROLES = ("leader", "follower")
@@ -52,8 +53,8 @@ KINDS = (
     Kind("cut_power", _ROLES, "loop disks"),
     Kind("cut_power_of_all", ("",), "loop disks"),
     Kind("replace", _ROLES),
-    Kind("repair_wal", _ROLES, works_on_etcd=False, logs_errors=True),
-    Kind("repair_database", _ROLES, works_on_etcd=False, logs_errors=True),
+    Kind("repair_wal", _ROLES, works_on_etcd=False, logs_errors=True, corrupts=True),
+    Kind("repair_database", _ROLES, works_on_etcd=False, logs_errors=True, corrupts=True),
     Kind("upgrade", ("leader first", "leader last"), "release", works_on_etcd=False),
 )
 # These fit any cluster, so one of them accompanies each other fault.

@@ -100,8 +100,11 @@ class RecordedCase(repair_case.RepairCase, proxies.ProxyTest):
 
     def check_log(self, m):
         """A repair would hide that a crash has corrupted a file."""
-        if self.server == "etcdd" and not any(kind.logs_errors for kind, _ in self.plan.faults):
+        if self.server != "etcdd":
+            return
+        if not any(kind.corrupts for kind, _ in self.plan.faults):
             self.assertEqual([text for text in m.messages() if "damaged" in text], [], m.name)
+        if not any(kind.logs_errors for kind, _ in self.plan.faults):
             self.assertEqual(m.errors(), [], m.name)
 
     def start(self, *members):

@@ -49,7 +49,9 @@ class UsageReleasesTest(UsageCase):
         m = self.member(data_dir=self.path("sample/a")).start()
         client = self.client(m)
         client.put(b"/a/k", b"v" * 100)
-        self.assertIn("Answer no", self.set_quota(m, "/a/", "--bytes", "50", answer="no"))
+        said = self.set_quota(m, "/a/", "--bytes", "50", answer="no")
+        self.assertIn("Answer no", said)
+        self.assertIn("at feature level 2 Kubernetes cannot finish a deletion", said)
         call(client, "Quota/Set", prefix=b"/a/", limits={"bytes": 50})
         for _ in range(2):  # after a kill it applies its log again
             self.assertEqual(self.level(m), 2)

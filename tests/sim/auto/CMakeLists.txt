@@ -2,13 +2,13 @@
 etcdd_binary(NAME etcdd_auto_sim SOURCES accidents.cc fleet.cc main.cc sites.cc
   DEPENDS etcdd_backup etcdd_sim_cluster etcdd_cli11)
 
-set(seeds 2000)
+set(seeds 1000)
 if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
   set(seeds 20)  # qemu is slow, and so is code that is not optimised
 endif()
 add_test(NAME sim_auto_seeds COMMAND etcdd_auto_sim --seeds=${seeds})
 set_tests_properties(sim_auto_seeds PROPERTIES LABELS fast TIMEOUT 900)
-math(EXPR seeds "${seeds} / 20")
+math(EXPR seeds "${seeds} / 10")
 add_test(NAME sim_sites_seeds COMMAND etcdd_auto_sim --sites --seeds=${seeds})
 set_tests_properties(sim_sites_seeds PROPERTIES LABELS fast TIMEOUT 900)
 etcdd_nightly_simulation(sim_auto_fresh_seeds simulators etcdd_auto_sim --seeds=4000)

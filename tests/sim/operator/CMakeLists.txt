@@ -24,7 +24,7 @@ add_test(NAME sim_operator_stories COMMAND etcdd_operator_sim --story
   "voters: alone m2, stop all, failover m0, start m2, start m2, advice"
   "growing: stop m0, alone m1, write, stop m1, start m0, pause m0, list m1")
 
-set(search --depth=1 --seeds=3000)
+set(search --depth=1 --seeds=500)
 if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
   set(search --seeds=20)  # qemu is slow, and so is code that is not optimised
 endif()

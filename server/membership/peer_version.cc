@@ -30,10 +30,12 @@ std::optional<PeerVersion> ParsePeerVersion(const server::PeerReply& reply) {
 absl::Status CheckNotTooOld(std::string_view subject, std::string_view etcdd_version) {
   const std::optional<Version> version = ParseVersion(etcdd_version);
   if (!version.has_value() || *version >= kOldestEtcdd) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      std::string(subject), " etcdd ", ShortText(*version),
-      ", which is too old for this version. Upgrade all members to ",
-      ClusterVersionText(kOldestEtcdd), " first, with its own etcddutl (docs/upgrades.md)"));
+  // Releases 0.1 to 0.3 all print 0.1.0.
+  const std::string name = version->major == 0 ? "0.3 or older" : ShortText(*version);
+  return absl::FailedPreconditionError(
+      absl::StrCat(std::string(subject), " etcdd ", name,
+                   ", which is too old for this version. Upgrade the old members to ",
+                   ClusterVersionText(kOldestEtcdd), " first (docs/upgrades.md)"));
 }
 
 }  // namespace etcdd::membership

@@ -1,6 +1,7 @@
 #include "server/start/cluster_release.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -42,41 +43,64 @@ std::optional<membership::Version> RunningLevel(const std::vector<membership::Me
   return running.has_value() ? std::optional(running->level) : std::nullopt;
 }
 
-// Every start asks this. Members that are cut off delay it by half a second, and by what a longer
-// election timeout adds. FailedPrecondition: a member runs an etcdd that is too old.
-absl::StatusOr<bool> AnyRunsEtcd37(const std::vector<membership::Member>& others, Timeouts timeouts,
-                                   PeerScope peers) {
-  const absl::Duration timeout = timeouts.QuestionAtStart() - absl::Milliseconds(500);
-  bool found = false;
-  absl::Status supported;
-  PeerQuestions questions(peers);
-  for (const membership::Member& other : others) {
-    const auto take = [&found, &supported, &other](const PeerAnswer& answer) {
-      const auto version = answer.ok() ? membership::ParsePeerVersion(*answer) : std::nullopt;
-      if (!version.has_value()) return;
-      found =
-          !version->is_etcdd && membership::ParseVersion(version->release) == membership::kOwnLevel;
-      supported = membership::CheckNotTooOld(
-          absl::StrCat("the member at ", absl::StrJoin(other.peer_urls, ","), " runs"),
-          version->etcdd_version);
-    };
-    questions.Ask(other.peer_urls, membership::VersionQuestion(other.id), timeout, take);
-  }
-  questions.WaitUntil([&] { return found || !supported.ok(); });
-  ETCDD_RETURN_IF_ERROR(supported);
-  return found;
-}
-
-// Whether this member and those with the peer URLs in `waiting` could elect a leader. So the only
+// Whether this member and those with the peer URLs in `allies` could elect a leader. So the only
 // voter waits for no learner, which may need it to start.
 bool AreMajority(const membership::Cluster& cluster, const std::vector<membership::Member>& others,
-                 const std::set<std::vector<std::string>>& waiting) {
+                 const std::set<std::vector<std::string>>& allies) {
   const membership::Member* const self = cluster.member(cluster.local_member_id());
   int lead = self != nullptr && self->is_learner ? 0 : 1;
   for (const membership::Member& other : others) {
-    if (!other.is_learner) lead += waiting.contains(other.peer_urls) ? 1 : -1;
+    if (!other.is_learner) lead += allies.contains(other.peer_urls) ? 1 : -1;
   }
   return lead > 0;
+}
+
+using VersionsByUrls = std::map<std::vector<std::string>, membership::PeerVersion>;
+
+// Every start asks this. Members that are cut off delay it by half a second, and by what a longer
+// election timeout adds. They are not in the result.
+VersionsByUrls AskVersions(const std::vector<membership::Member>& others, Timeouts timeouts,
+                           PeerScope peers) {
+  const absl::Duration timeout = timeouts.QuestionAtStart() - absl::Milliseconds(500);
+  VersionsByUrls versions;
+  PeerQuestions questions(peers);
+  for (const membership::Member& other : others) {
+    const auto take = [&versions, &other](const PeerAnswer& answer) {
+      const auto version = answer.ok() ? membership::ParsePeerVersion(*answer) : std::nullopt;
+      if (version.has_value()) versions[other.peer_urls] = *version;
+    };
+    questions.Ask(other.peer_urls, membership::VersionQuestion(other.id), timeout, take);
+  }
+  questions.WaitForAll();
+  return versions;
+}
+
+bool AnyRunsEtcd37(const VersionsByUrls& versions) {
+  return std::ranges::any_of(versions, [](const auto& one) {
+    return !one.second.is_etcdd &&
+           membership::ParseVersion(one.second.release) == membership::kOwnLevel;
+  });
+}
+
+// Stops the first step of an upgrade that skips a release, and never a quorum of newer members.
+absl::Status CheckQuorumWithoutOldVoters(const membership::Cluster& cluster,
+                                         const std::vector<membership::Member>& others,
+                                         const VersionsByUrls& versions) {
+  absl::Status first_old;
+  std::set<std::vector<std::string>> rest;
+  for (const membership::Member& other : others) {
+    if (other.is_learner) continue;
+    const auto told = versions.find(other.peer_urls);
+    const absl::Status supported = membership::CheckNotTooOld(
+        absl::StrCat("the member at ", absl::StrJoin(other.peer_urls, ","), " runs"),
+        told == versions.end() ? "" : told->second.etcdd_version);
+    if (supported.ok()) rest.insert(other.peer_urls);
+    first_old.Update(supported);
+  }
+  if (first_old.ok() || AreMajority(cluster, others, rest)) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat(first_old.message(), ". The cluster has no quorum without them, so run ",
+                   membership::ClusterVersionText(membership::kOldestEtcdd), " here until then"));
 }
 
 // The storage knows the minor version only, and the rules depend on the patch as well. So a member
@@ -187,6 +211,8 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
   if (!restored && !must_know) writer = membership::NewestRelease(membership::kOwnLevel);
   if (others.empty()) return writer;
   const Timeouts timeouts = config.timeouts();
+  ETCDD_RETURN_IF_ERROR(
+      CheckQuorumWithoutOldVoters(cluster, others, AskVersions(others, timeouts, peers)));
   ETCDD_ASSIGN_OR_RETURN(auto running,
                          must_know ? AwaitRunningRelease(cluster, others, timeouts, peers, wait)
                                    : FindRunningRelease(others, timeouts, peers));
@@ -223,7 +249,9 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   ETCDD_ASSIGN_OR_RETURN(auto release,
                          ReleaseToFollow(fs, config, cluster, has_peers, peers, wait, is_restored));
   const auto others = is_forced ? std::vector<membership::Member>() : OthersOf(cluster, config);
-  ETCDD_ASSIGN_OR_RETURN(const bool meets_etcd, AnyRunsEtcd37(others, config.timeouts(), peers));
+  const VersionsByUrls versions = AskVersions(others, config.timeouts(), peers);
+  ETCDD_RETURN_IF_ERROR(CheckQuorumWithoutOldVoters(cluster, others, versions));
+  const bool meets_etcd = AnyRunsEtcd37(versions);
   // A note in the log would come behind all that etcd has written while this member was away.
   if (meets_etcd && !release.has_value() && !cluster.met_etcd() && cluster.feature_level() == 0) {
     release = membership::NewestRelease(membership::kOwnLevel);

@@ -314,6 +314,15 @@ std::string Describe(const Member& member) {
                       ")");
 }
 
+absl::Status CheckNoneIsTooOld(const std::vector<OtherMember>& others) {
+  for (const auto& [member, version, identity] : others) {
+    if (!version.has_value()) continue;
+    ETCDD_RETURN_IF_ERROR(
+        membership::CheckNotTooOld(Describe(member) + " runs", version->etcdd_version));
+  }
+  return absl::OkStatus();
+}
+
 // The rules by which the others live. What they have in their log together with a member of etcdd
 // must be known to each of them, or it ends them for good; so each must say what it is.
 absl::StatusOr<Release> FindRelease(const std::vector<OtherMember>& others) {
@@ -322,8 +331,6 @@ absl::StatusOr<Release> FindRelease(const std::vector<OtherMember>& others) {
   bool any_etcd = false;
   for (const auto& [member, version, identity] : others) {
     if (!version.has_value()) continue;
-    ETCDD_RETURN_IF_ERROR(
-        membership::CheckNotTooOld(Describe(member) + " runs", version->etcdd_version));
     const std::string who =
         absl::StrCat(Describe(member), " runs ", version->is_etcdd ? "etcdd as " : "", "etcd ",
                      version->release);
@@ -384,18 +391,30 @@ absl::Status CheckVersions(const std::vector<OtherMember>& others, bool downgrad
 
 }  // namespace
 
+absl::Status CheckPeersAreNotTooOld(const Survey& listing, Timeouts timeouts, PeerScope peers) {
+  std::vector<OtherMember> others;
+  for (const SurveyedPeer& peer : listing) {
+    // A member that serves sends this tag unless it runs etcd, or an etcdd before 1.5.
+    if (peer.cluster_id == 0 || peer.identity.token_tag != 0) continue;
+    others.push_back({{peer.MemberId(), peer.name, peer.urls, {}}});
+  }
+  AskVersions(peers, timeouts.QuestionAtStart(), &others);
+  return CheckNoneIsTooOld(others);
+}
+
 absl::Status CheckNotBootstrapped(const Config& config, PeerScope peers) {
   const uint64_t own = membership::MakeMemberId(UrlTexts(config.initial_advertise_peer_urls),
                                                 config.initial_cluster_token);
   // The first peer that lists this member decides. A peer that lags does not list a member that was
   // just added, nor does one of another cluster.
   const absl::Duration timeout = config.timeouts().QuestionAtStart();
-  for (const SurveyedPeer& peer : AwaitMembers(peers, PeerAtEachUrl(config), timeout)) {
-    if (CheckListed(peer).ok() && peer.FindMember(own) != nullptr) {
-      return CheckNeverStarted(config, peer, own);
-    }
-  }
-  return absl::OkStatus();
+  Survey listing = AwaitMembers(peers, PeerAtEachUrl(config), timeout);
+  std::erase_if(listing, [own](const SurveyedPeer& peer) {
+    return !CheckListed(peer).ok() || peer.FindMember(own) == nullptr;
+  });
+  if (listing.empty()) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(CheckNeverStarted(config, listing.front(), own));
+  return CheckPeersAreNotTooOld(listing, config.timeouts(), peers);
 }
 
 absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id, PeerScope peers) {
@@ -427,6 +446,7 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, PeerScope peers,
   ETCDD_RETURN_IF_ERROR(CheckLearners(config, *cluster));
   const std::vector<OtherMember> others =
       AskVersionsToJoin(*cluster, own, timeouts, *peers.network);
+  ETCDD_RETURN_IF_ERROR(CheckNoneIsTooOld(others));
   ETCDD_ASSIGN_OR_RETURN(const Release release, FindRelease(others));
   if (release.level == membership::kEtcd34 && !config.join_etcd_cluster) {
     return absl::FailedPreconditionError(

@@ -30,8 +30,12 @@ struct Config;
 using SameUrls =
     absl::FunctionRef<bool(const std::vector<std::string>& a, const std::vector<std::string>& b)>;
 
-// State `new`: an error when one of the others knows this member, with client URLs, already.
-// Others that do not answer know nothing.
+// FailedPrecondition: a peer that has listed its members runs an etcdd that is too old. Asks only
+// those whose answers leave that open.
+absl::Status CheckPeersAreNotTooOld(const Survey& listing, Timeouts timeouts, PeerScope peers);
+
+// State `new`: an error when one of the others knows this member, with client URLs, already, or
+// knows it and is too old. Others that do not answer know nothing.
 absl::Status CheckNotBootstrapped(const Config& config, PeerScope peers);
 
 // The first start on restored data: an error while the cluster in which this member has served

@@ -17,7 +17,6 @@
 #include "server/health/advice.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/membership/join_key.h"
-#include "server/membership/peer_version.h"
 #include "server/membership/waiting_answers.h"
 #include "server/start/join.h"
 #include "server/start/peer_survey.h"
@@ -83,6 +82,9 @@ class Joiner {
     while (true) {
       ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
       Step step = NextStep(config_, view);
+      if (const absl::Status supported = CheckNotTooOld(view, step.action); !supported.ok()) {
+        step = {kWait, std::string(supported.message())};
+      }
       switch (step.action) {
         case kStop:
           return absl::FailedPreconditionError(step.reason);
@@ -241,7 +243,6 @@ class Joiner {
     ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
     std::vector<uint64_t> empty_ids;
     for (const Peer& peer : view.peers) {
-      ETCDD_RETURN_IF_ERROR(CheckNotTooOld(peer));
       empty_ids.push_back(peer.empty_id);
       if (hooks_.see_peer) ETCDD_RETURN_IF_ERROR(hooks_.see_peer(peer.identity));
     }
@@ -260,14 +261,15 @@ class Joiner {
     return view;
   }
 
-  // Comes before any request to change the membership.
-  absl::Status CheckNotTooOld(const Peer& peer) {
-    // A member that serves sends this tag unless it runs etcd, or an etcdd before 1.5.
-    if (peer.http_status != 200 || peer.identity.token_tag != 0) return absl::OkStatus();
-    const auto reply = host_.Ask(peer.urls, membership::VersionQuestion(), question_timeout_);
-    const auto version = reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
-    if (!version.has_value()) return absl::OkStatus();
-    return membership::CheckNotTooOld(peer.Label() + " runs", version->etcdd_version);
+  // Only the peers that `action` is about to ask or join count: others may be of another cluster.
+  absl::Status CheckNotTooOld(const View& view, Action action) {
+    if (action != kAsk && action != kJoin && action != kFound) return absl::OkStatus();
+    server::Survey peers;
+    for (const Peer& peer : view.peers) {
+      if (action == kAsk || Lists(peer, self_.id)) peers.push_back(peer);
+    }
+    return server::CheckPeersAreNotTooOld(peers, config_.timeouts(),
+                                          server::InCluster(self_.cluster_id, host_));
   }
 
   void LookAt(const server::Surveyor& surveyor, Peer* peer) {

@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 
 import polling
 import released
@@ -11,7 +12,7 @@ from manual import reader
 _APPLY = "etcddutl cluster apply --yes"
 _DATA = "/var/lib/etcdd"
 _WAL = f"{_DATA}/member/wal"
-_REFUSAL = "runs etcdd 1.4, which is too old for this version. Upgrade all members to 1.5.0 first"
+_TOO_OLD = "runs etcdd 1.4, which is too old for this version"
 # Answers at a peer port from the files in pages/. A page that is missing gets 503 with pages/other.
 _STAND_IN = """
 import http.server, pathlib
@@ -34,9 +35,10 @@ http.server.ThreadingHTTPServer(("", 2380), Peer).serve_forever()
 """
 
 
-def _etcdd(m, state):
+def _etcdd(m, state, count=2):
+    members = ",".join(f"m{n}=http://10.0.0.{n}:2380" for n in range(1, count + 1))
     return (f"etcdd --name {m.name} --data-dir {_DATA} --initial-cluster-state {state} "
-            "--initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380 "
+            f"--initial-cluster {members} "
             f"--listen-peer-urls http://{m.ip}:2380 "
             f"--initial-advertise-peer-urls http://{m.ip}:2380")
 
@@ -117,45 +119,83 @@ class UpgradesPageTest(reader.PageTest):
         m.insist(f"curl -s http://{m.ip}:2380/id")
         return log
 
-    def test_a_member_neither_starts_nor_joins_beside_one_that_is_too_old(self):
-        m1, m2 = self.machine("m1"), self.machine("m2")
-        for m in m1, m2:
-            m.launch(_etcdd(m, "new"))
-        for m in m1, m2:
+    def stop_cluster_and_age_the_last(self, machines):
+        """Founds a cluster, stops it, and starts a stand-in for 1.4.0 on the last machine."""
+        for m in machines:
+            m.launch(_etcdd(m, "new", len(machines)))
+        for m in machines:
             m.await_servers()
-        header = json.loads(m1.do("etcdctl put k v -w json"))["header"]
-        version = json.loads(m1.do("curl -s http://10.0.0.2:2380/version"))
-        members = m1.do("curl -s http://10.0.0.2:2380/members")
-        m2.end()
-        m1.end()
-        requests = self.start_stand_in(m2, id=f"{header['cluster_id']:x}", members=members,
-                                       version=json.dumps(version | {"etcdd": "1.4.0"}))
+        last = machines[-1]
+        header = json.loads(last.do("etcdctl put k v -w json"))["header"]
+        version = json.loads(last.do(f"curl -s http://{last.ip}:2380/version"))
+        members = last.do(f"curl -s http://{last.ip}:2380/members")
+        for m in machines:
+            m.end()
+        return self.start_stand_in(last, id=f"{header['cluster_id']:x}", members=members,
+                                   version=json.dumps(version | {"etcdd": "1.4.0"}))
 
-        def assert_refused(state):
-            code, output = m1.run(_etcdd(m1, state))
-            self.assertEqual(code, 1, output)
-            self.assertIn(_REFUSAL, output)
-            self.assertNotRegex(requests.read_text(), "POST|/raft")
+    def assert_refused(self, m, state):
+        code, output = m.run(_etcdd(m, state))
+        self.assertEqual(code, 1, output)
+        self.assertIn(_TOO_OLD + ". Upgrade the old members to 1.5.0 first", output)
 
+    def assert_waits(self, m, count, reason):
+        log = m.start(_etcdd(m, "auto", count))
+        polling.until("its reason", lambda: re.search(f"waits to join.*{reason}", log.read_text()))
+        m.do(f"test ! -e {_WAL}")
+        return log
+
+    def test_a_member_does_not_start_if_its_quorum_needs_one_that_is_too_old(self):
+        m1, m2 = self.machine("m1"), self.machine("m2")
+        requests = self.stop_cluster_and_age_the_last([m1, m2])
         log = m1.do(f"sha256sum {_WAL}/*.wal")
-        assert_refused("existing")
+        self.assert_refused(m1, "existing")
         self.assertEqual(m1.do(f"sha256sum {_WAL}/*.wal"), log)
-        m1.do(f"mv {_DATA} /var/lib/kept")
-        assert_refused("auto")
-        m1.do(f"test ! -e {_WAL} && rm -r {_DATA} && mv /var/lib/kept {_DATA}")
+        self.assertNotRegex(requests.read_text(), "POST|/raft")
 
         # Only the version has kept it from starting.
-        m2.write("pages/version", json.dumps(version))
+        m2.do("sed -i s/1.4.0/1.5.0/ pages/version")
         log = m1.start(_etcdd(m1, "existing"))
         polling.until("its raft messages", lambda: "/raft" in requests.read_text())
+        self.assertNotIn("too old", log.read_text())
+
+    def test_a_quorum_starts_and_names_the_member_that_is_too_old(self):
+        machines = self.three()
+        self.stop_cluster_and_age_the_last(machines)
+        logs = [m.start(_etcdd(m, "existing", 3)) for m in machines[:2]]
+        machines[0].insist("etcdctl put k new")
+        polling.until("the error", lambda: all(_TOO_OLD in log.read_text() for log in logs))
+
+    def test_a_new_member_writes_no_wal_beside_one_that_is_too_old(self):
+        m1, m2 = self.machine("m1"), self.machine("m2")
+        self.stop_cluster_and_age_the_last([m1, m2])
+        members = json.loads(m2.do("cat pages/members"))
+        m2.write("pages/members", json.dumps([each | {"clientURLs": []} for each in members]))
+        m1.do(f"rm -r {_DATA}")
+        self.assert_refused(m1, "new")
+        m1.do(f"test ! -e {_WAL}")
+
+    def test_an_empty_member_does_not_ask_to_join_one_that_is_too_old(self):
+        m1, m2 = self.machine("m1"), self.machine("m2")
+        requests = self.stop_cluster_and_age_the_last([m1, m2])
+        m1.do(f"rm -r {_DATA}")
+        self.assert_waits(m1, 2, _TOO_OLD)
+        self.assertNotRegex(requests.read_text(), "POST|/raft")
+
+    def test_the_version_of_another_cluster_does_not_count(self):
+        m1, m2, m3 = machines = self.three()
+        self.stop_cluster_and_age_the_last(machines)
+        m3.write("pages/id", "f00")
+        m2.start(_etcdd(m2, "existing", 3))
+        m2.insist(f"curl -sf http://{m2.ip}:2380/members")
+        m1.do(f"rm -r {_DATA}")
+        log = self.assert_waits(m1, 3, "its peers are of different clusters")
         self.assertNotIn("too old", log.read_text())
 
     def test_an_empty_member_names_an_empty_one_that_is_too_old(self):
         m1, m2 = self.machine("m1"), self.machine("m2")
         self.start_stand_in(m2, other="this member is empty, id d1, proof 9f3c, attempt 3: why")
-        log = m1.start(_etcdd(m1, "auto"))
-        polling.until("the cause", lambda: "1.1 or older, which is too old" in log.read_text())
-        m1.do(f"test ! -e {_WAL}")
+        self.assert_waits(m1, 2, "1.1 or older, which is too old")
 
 
 if __name__ == "__main__":

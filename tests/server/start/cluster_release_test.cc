@@ -5,6 +5,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -132,6 +133,31 @@ TEST_F(ClusterReleaseTest, TheOthersKnowBetterWhetherThereIsADowngrade) {
   EXPECT_FALSE(may_take_over(nullptr));
   EXPECT_TRUE(may_take_over("false"));
   EXPECT_TRUE(may_take_over(nullptr, /*restored=*/true));
+}
+
+TEST_F(ClusterReleaseTest, OnlyOldVotersThatTheQuorumNeedsStopAStart) {
+  cluster_.SetVersion("3.7.0", *batch_);
+  for (uint64_t id : {3, 4}) Add(id);
+  Add(5, /*is_learner=*/true);
+  const char* const old = R"({"etcdserver":"3.7.1","etcdd":"1.4.0"})";
+  const char* const etcd = R"({"etcdserver":"3.7.1"})";
+  const char* const silent = nullptr;
+  // The answers are those of the members 2 to 5.
+  const auto start_beside = [this](std::vector<const char*> answers) {
+    ScriptedPeers peers([&answers](auto urls, auto) -> PeerAnswer {
+      const char* const answer = answers[static_cast<size_t>(urls[0].back() - '2')];
+      if (answer == nullptr) return absl::UnavailableError("connection refused");
+      return PeerReply{200, answer, ""};
+    });
+    return ReleaseToTakeOver(config_, cluster_, false, InAnyCluster(peers), [] { return false; })
+        .status();
+  };
+  EXPECT_EQ(start_beside({old, silent, silent, old}), absl::OkStatus());
+  EXPECT_EQ(start_beside({etcd, etcd, old, old}), absl::OkStatus());
+  for (const auto& refused :
+       {start_beside({etcd, old, old, silent}), start_beside({old, old, etcd, silent})}) {
+    EXPECT_THAT(std::string(refused.message()), ::testing::HasSubstr("no quorum without them"));
+  }
 }
 
 TEST_F(ClusterReleaseTest, Etcd37StaysNamed) {

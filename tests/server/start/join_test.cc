@@ -354,6 +354,7 @@ TEST_F(JoinTest, AMemberBefore150IsTooOld) {
     EXPECT_TRUE(absl::StrContains(refused.message(), "(http://h:2) runs etcdd ")) << refused;
     EXPECT_TRUE(absl::StrContains(refused.message(), "to 1.5.0 first")) << refused;
   }
+  EXPECT_TRUE(absl::StrContains(join_beside("0.1.0").message(), "runs etcdd 0.3 or older,"));
   for (const char* version : {"1.5.0", "1.5.0+1a580e3d", "1.10.0", "2.0.0"}) {
     EXPECT_EQ(join_beside(version), absl::OkStatus()) << version;
   }

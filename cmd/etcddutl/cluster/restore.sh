@@ -268,7 +268,8 @@ drop_login_variables() {
 # build_copy runs|stopped ARGUMENT...
 build_copy() {
   case $(run_tool version) in *'etcddutl version: '0.* | *'etcddutl version: '1.[0-4].*)
-    refuse "its etcddutl is older than 1.5.0. Install a newer package there first"
+    remedy="Stop its member, and run \`etcddutl cluster apply --package FILE\` first"
+    refuse "its etcddutl is older than 1.5.0. $remedy"
     ;;
   esac
   discard_copy

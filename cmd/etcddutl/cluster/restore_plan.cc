@@ -26,7 +26,7 @@ class RestorePlanner {
 
   RestoreStep Next() const {
     if (const M* m = Find(&M::is_of_old_tool)) {
-      return Refuse(absl::StrCat("etcddutl 1.3.0 or 1.4.0 has begun a restore on ", m->name,
+      return Refuse(absl::StrCat("etcddutl 1.4.0 has begun a restore on ", m->name,
                                  ". Finish it or abort it with the etcddutl of 1.5.0"));
     }
     if (run_.aborts) return Abort();

@@ -67,7 +67,7 @@ struct RestoreMachine {
   // These describe the record.
   RestorePhase phase = RestorePhase::kNone;
   RestoreChoice choice;
-  bool is_of_old_tool = false;     // 1.3.0 or 1.4.0 has begun it; the rest is then unknown
+  bool is_of_old_tool = false;     // 1.4.0 has begun it; the rest is then unknown
   bool has_stage = false;          // it has all that the switch needs, in both directions
   bool has_lost_old_data = false;  // someone has taken away what the switch had set aside
   bool ran_before = false;

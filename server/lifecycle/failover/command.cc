@@ -162,7 +162,8 @@ class FailoverCommand {
                  record.removed_ids.contains(peer.MemberId())) {
         Say(peer.Label() + ": has no data of this cluster");
       } else if (const uint64_t index = peer.identity.log_index; index == 0) {
-        Say(peer.Label() + ": runs, and does not tell its raft index");
+        Say(peer.Label() +
+            ": runs, and does not tell its raft index. It may run an etcdd that is too old");
         untold = peer.Label();
       } else {
         Say(absl::StrCat(peer.Label(), ": raft index ", index, TermText(peer.identity.log_term)));

@@ -78,6 +78,22 @@ TEST_F(VersionsTest, AMemberThatIsTooOldIsReportedOnce) {
   EXPECT_EQ(log_beside("1.4.0").find("too old"), std::string::npos);
 }
 
+TEST_F(VersionsTest, AMemberBelowTheFeatureLevelIsReported) {
+  cluster_.SetVersion("3.7.0", *batch_);
+  cluster_.RaiseFeatureLevel(3, *batch_);
+  const auto warns_beside = [this](int level_max) {
+    Answer(R"({"etcdserver":"3.7.1","etcdd":"1.5.0","etcdd-feature-level-max":3})",
+           absl::StrCat(R"({"etcdserver":"3.7.1","etcdd":"1.5.0","etcdd-feature-level-max":)",
+                        level_max, "}"));
+    ::testing::internal::CaptureStderr();
+    Decide();
+    return ::testing::internal::GetCapturedStderr().find(
+               "too old for the cluster's feature level") != std::string::npos;
+  };
+  EXPECT_FALSE(warns_beside(3));
+  EXPECT_TRUE(warns_beside(2));
+}
+
 TEST_F(VersionsTest, OnlyALeaderAsksEveryFourSeconds) {
   core_.leads = false;
   versions_.Start();

@@ -88,7 +88,6 @@ function answerCard(question, answer, ...extent) {
 
 /** @param {Message} overview */
 function answerCards({answers, failures_tolerated: spare}) {
-  if (!answers) return note('This member runs etcdd 1.1 or older. Ask etcddutl doctor for more.');
   return h('div', {class: 'columns answers'},
     answerCard('Can lose a member', answers.failure, `${counted(spare, 'member')} at a time`),
     answerCard('A member that loses its disk comes back', answers.rejoin),
@@ -111,9 +110,6 @@ function unknown(why) {
 
 /** @param {Message} overview */
 function verdict(overview) {
-  if (!overview.summary) {
-    return unknown('This member runs an older etcdd, which reports no conditions.');
-  }
   /** @type {Message[]} */
   const conditions = overview.conditions || [];
   const worst = Object.keys(COLORS).find(

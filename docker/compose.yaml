@@ -9,8 +9,7 @@ x-member: &member
       BASE_IMAGE: ${BASE_IMAGE:-debian:bookworm-slim}
       JOBS: ${JOBS:-}
   # compose-member.sh: gives a new cluster a peer secret, and turns its peer URLs into https://.
-  # The images of 1.0.0 and older lack it.
-  command: [sh, -c, 'exec $$(command -v etcdd-compose-member || echo etcd)']
+  command: [etcdd-compose-member]
   # The owner of /var/lib/etcd in the image, and so of a new volume there.
   user: "2379:2379"
   restart: unless-stopped

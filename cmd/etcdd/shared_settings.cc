@@ -70,7 +70,7 @@ std::string TextOf(const FlagRow& row, const FlagValues& values) {
   }
 }
 
-// Those of etcd with an effect. Older releases lack WriteWindow, and would seem to differ.
+// Those of etcd with an effect. 1.5.0 does not list WriteWindow, and would seem to differ.
 std::string EnabledGates(const server::FeatureGates& gates) {
   std::set<std::string> names;
   for (const auto& [name, is_on] : {std::pair("CompactHashCheck", gates.compact_hash_check),

@@ -109,7 +109,7 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
 FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   rocksdb::BlockBasedTableOptions table;
   table.block_size = kTableBlockBytes;
-  table.format_version = 5;  // for a rollback: releases up to 1.1.0 read no newer one
+  table.format_version = 5;  // fixed, so that a newer RocksDB cannot prevent a rollback
   table.block_cache = rocksdb::NewLRUCache(ours.block_cache_bytes, kCachePartsLog2);
   table.cache_index_and_filter_blocks = true;
   rocksdb::ColumnFamilyOptions options;

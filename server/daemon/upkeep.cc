@@ -1,6 +1,5 @@
 #include "server/daemon/upkeep.h"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -126,10 +125,7 @@ std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, Lo
   parts.raise_alarm = [server, maintenance](uint64_t member_id) {
     RaiseCorrupt(server, maintenance, member_id);
   };
-  parts.is_standby = [server](uint64_t member_id) {
-    if (member_id == server->identity().member_id) return server->is_standby();
-    return std::ranges::count(server->standbys().Ids(), member_id) > 0;
-  };
+  parts.is_standby = [server] { return server->is_standby(); };
   parts.on_standby_compared = [server](int64_t revision, bool differs) {
     server->standbys().OnHashCompared(revision, differs);
   };

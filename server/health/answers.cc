@@ -137,22 +137,13 @@ v1::Answer AnswerRestore(const v1::OverviewResponse& overview, const v1::BackupV
       "checked"));
 }
 
-// Earlier releases send only seconds.
-int64_t ExactOr(int64_t microseconds, int64_t seconds) {
-  return microseconds != 0 ? microseconds : absl::ToUnixMicros(absl::FromUnixSeconds(seconds));
-}
-
 }  // namespace
 
 bool LacksDryRun(const v1::OverviewResponse& overview, const v1::MemberOverview& member) {
-  // Releases without a run ID make no dry runs.
-  if (!member.vitals().has_backup() || member.vitals().run_id() == 0) return false;
+  if (!member.vitals().has_backup()) return false;
   const v1::BackupVitals& own = member.vitals().backup();
   const v1::BackupVitals* const best = BestDryRun(overview);
-  if (own.oldest_time() == 0 || best == nullptr) return true;
-  // Earlier releases may name a timeline that was merged into the one of their dry run.
-  return own.oldest_time_us() != 0 && best->oldest_time_us() != 0 &&
-         own.timeline() != best->timeline();
+  return own.oldest_time() == 0 || best == nullptr || own.timeline() != best->timeline();
 }
 
 v1::Answers AnswersOf(const v1::OverviewResponse& overview) {
@@ -164,8 +155,8 @@ v1::Answers AnswersOf(const v1::OverviewResponse& overview) {
   if (answers.restore().verdict() == v1::Answer::YES) {
     answers.set_restore_from(dry_run->oldest_time());
     answers.set_restore_to(dry_run->newest_time());
-    answers.set_restore_from_us(ExactOr(dry_run->oldest_time_us(), dry_run->oldest_time()));
-    answers.set_restore_to_us(ExactOr(dry_run->newest_time_us(), dry_run->newest_time()));
+    answers.set_restore_from_us(dry_run->oldest_time_us());
+    answers.set_restore_to_us(dry_run->newest_time_us());
   }
   return answers;
 }

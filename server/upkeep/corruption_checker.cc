@@ -67,7 +67,7 @@ void CorruptionChecker::Start() {
   // No alarm records that a standby is corrupt, so it must find out again after a restart.
   const bool has_checks =
       options_.initial || options_.compact_hashes || options_.interval > absl::ZeroDuration();
-  if (has_checks && parts_.is_standby(parts_.member_id)) CheckStandby();
+  if (has_checks && parts_.is_standby()) CheckStandby();
 }
 
 void CorruptionChecker::Stop() { stopped_ = true; }
@@ -76,7 +76,7 @@ void CorruptionChecker::Wait(absl::Duration interval, Check as_leader, Check as_
   parts_.strand->PostAfter(interval, lifetime_.Guard([this, interval, as_leader, as_standby] {
     if (stopped_) return;
     if (parts_.is_leader()) (this->*as_leader)();
-    if (parts_.is_standby(parts_.member_id)) (this->*as_standby)();
+    if (parts_.is_standby()) (this->*as_standby)();
     Wait(interval, as_leader, as_standby);
   }));
 }
@@ -124,9 +124,7 @@ void CorruptionChecker::Ask(const std::vector<membership::Member>& others, int64
                          is_learner = member.is_learner](absl::StatusOr<PeerReply> reply) {
           auto hash = reply.ok() ? ParseAnswer(*reply) : std::nullopt;
           if (hash.has_value()) {
-            // A standby of etcdd 1.1 does not say here that it is one.
-            const bool is_standby = IsAnswerOfStandby(*reply) || parts_.is_standby(id);
-            asked->answers.push_back({id, *hash, is_learner, is_standby});
+            asked->answers.push_back({id, *hash, is_learner, IsAnswerOfStandby(*reply)});
           } else {
             ETCDD_LOG(
                 kWarn, "failed hash kv request",

@@ -66,8 +66,8 @@ class CorruptionChecker {
     std::function<void(absl::AnyInvocable<void(absl::Status)> done)> linearizable_read;
     // Raises CORRUPT for a member; 0: it is not known which.
     std::function<void(uint64_t member_id)> raise_alarm;
-    // Whether a member, which may be this one, is known to be a standby.
-    std::function<bool(uint64_t member_id)> is_standby;
+    // Whether this member is a standby.
+    std::function<bool()> is_standby;
     // Most voters have answered this standby with its own hash, or most with another one.
     std::function<void(int64_t revision, bool differs)> on_standby_compared;
   };

@@ -97,8 +97,7 @@ TEST_F(HealthReportTest, EachYesHasItsEvidence) {
   EXPECT_EQ(answers.restore_to(), 20);
 }
 
-TEST_F(HealthReportTest, ThePeriodIsExactUnlessAnEarlierReleaseTellsIt) {
-  EXPECT_EQ(Report().answers().restore_from_us(), 10'000'000);
+TEST_F(HealthReportTest, ThePeriodIsExact) {
   Backup().set_oldest_time_us(9'000'001);
   Backup().set_newest_time_us(20'000'002);
   EXPECT_EQ(Report().answers().restore_from_us(), 9'000'001);
@@ -107,8 +106,6 @@ TEST_F(HealthReportTest, ThePeriodIsExactUnlessAnEarlierReleaseTellsIt) {
 
 TEST_F(HealthReportTest, EachMemberMustPassItsOwnDryRunOnTheSameTimeline) {
   Backup().set_is_shipping(true);
-  Backup().set_oldest_time_us(9'000'001);
-  VitalsOf(2).set_run_id(1);
   v1::BackupVitals& second = *VitalsOf(2).mutable_backup();
   EXPECT_EQ(Report().answers().restore().evidence(), "no dry run has passed on 2");
   second = Backup();

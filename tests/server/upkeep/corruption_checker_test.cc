@@ -92,7 +92,7 @@ class CorruptionCheckerTest : public ::testing::Test {
     parts.compact_revision = [this] { return compact_revision_; };
     parts.linearizable_read = [this](absl::AnyInvocable<void(absl::Status)> done) { done(read_); };
     parts.raise_alarm = [this](uint64_t id) { alarms_.push_back(id); };
-    parts.is_standby = [this](uint64_t id) { return id == known_standby_; };
+    parts.is_standby = [this] { return is_standby_; };
     parts.on_standby_compared = [this](int64_t revision, bool differs) {
       compared_.emplace_back(revision, differs);
     };
@@ -131,7 +131,7 @@ class CorruptionCheckerTest : public ::testing::Test {
   int64_t compact_revision_ = -1;
   std::vector<mvcc::HashKvResult> compactions_;
   absl::Status read_;
-  uint64_t known_standby_ = 0;
+  bool is_standby_ = false;
   std::vector<std::pair<int64_t, bool>> compared_;
   bool leads_ = true;
   std::vector<uint64_t> alarms_;
@@ -305,11 +305,8 @@ TEST_F(CorruptionCheckerTest, ALearnerCausesAnAlarmUnlessItIsAStandby) {
   AddLearner();
   peers_.answers = {{"http://d", {.hash = 8, .is_standby = true}}};
   RunPeriodic();
-  peers_.answers["http://d"].is_standby = false;
-  known_standby_ = 4;
-  clock_.AdvanceBy(absl::Minutes(5));
   EXPECT_THAT(alarms_, IsEmpty());
-  known_standby_ = 0;
+  peers_.answers["http://d"].is_standby = false;
   clock_.AdvanceBy(absl::Minutes(5));
   EXPECT_THAT(alarms_, ElementsAre(4));
 }
@@ -328,7 +325,7 @@ TEST_F(CorruptionCheckerTest, AStandbyCountsTowardsNoMajority) {
 
 TEST_F(CorruptionCheckerTest, AStandbyBelievesOnlyAMajorityOfTheVoters) {
   leads_ = false;
-  known_standby_ = 1;
+  is_standby_ = true;
   peers_.answers = {{"http://b", {.hash = 8}}, {"http://c", {}}};
   RunPeriodic();
   EXPECT_THAT(compared_, IsEmpty());
@@ -342,7 +339,7 @@ TEST_F(CorruptionCheckerTest, AStandbyBelievesOnlyAMajorityOfTheVoters) {
 
 TEST_F(CorruptionCheckerTest, AStandbyComparesItsLastCompaction) {
   leads_ = false;
-  known_standby_ = 1;
+  is_standby_ = true;
   compactions_ = {{8, 20, 50}};
   peers_.answers = {{"http://b", {.compact_revision = 20}}, {"http://c", {.compact_revision = 20}}};
   StartCompactHashes();

@@ -71,9 +71,9 @@ clientSecret: {{ dig "secret" "secretName" "" . | quote }}
 {{- end }}
 
 {{/*
-Chart 1.0.0 sets no partition, so a rollback to it removes a partition that Helm has set, and can
-then loop (statefulset.yaml). The partition of Kubernetes' default strategy stays.
-Not empty if the release comes from that chart, and the values ask for that default.
+A release that began with chart 1.0.0 has the partition of Kubernetes' default strategy, and not one
+from Helm. Its annotation records that. Not empty for such a release, if the values ask for that
+default.
 */}}
 {{- define "etcdd.omitsStrategy" -}}
 {{- with include "etcdd.live" . | fromYaml }}

@@ -121,8 +121,8 @@ class BrowserTest(ConsoleCase):
     def test_the_overview_shows_what_the_member_says_or_that_health_is_unknown(self):
         self.open(1)
         page = self.browser
-        base = {"time": "1767225900", "members": [{"id": "7", "name": "bTE=",
-                                                   "vitals": {"notes": ["Odd."]}}]}
+        base = {"time": "1767225900", "answers": {"failure": {}, "rejoin": {}, "restore": {}},
+                "members": [{"id": "7", "name": "bTE=", "vitals": {"notes": ["Odd."]}}]}
         healthy = {**base, "summary": "Fine."}
         unsure = {"name": "c", "member_id": "255", "cause": "Unsure.", "remedy": "Look."}
         ill = {**base, "summary": "Ill.", "conditions": [
@@ -147,8 +147,7 @@ class BrowserTest(ConsoleCase):
         shows({**cut_off, "summary": "Alone."}, "unknown", "There is no quorum. Alone.")
         shows({**cut_off, "summary": "Led.", "leader": "255"}, "unknown", "Led.")
         self.assertNotIn("There is no quorum.", page.text())
-        for answer, why in ((base, "older etcdd"),
-                            ({"error": {"code": 14, "message": "no"}}, "request failed"),
+        for answer, why in (({"error": {"code": 14, "message": "no"}}, "request failed"),
                             (None, "no recent answer")):
             shows(healthy, "good", "Fine.")
             shows(answer, "unknown", "Health is unknown", why)

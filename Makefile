@@ -60,7 +60,7 @@ compile = $(HUGE_PAGES) STATIC=$(STATIC) WERROR=$(WERROR) \
           cmake/build.sh $(1) -j $(JOBS) $(if $(2),--target $(2))
 define run_linters
 	@$(call compile,editor)
-	$(HUGE_PAGES) python3 -B tests/tidy/lint.py --jobs $(JOBS) $(LINT)
+	$(HUGE_PAGES) python3 -B tests/tidy/lint.py --jobs $(JOBS) $(LINT_OPTIONS)
 endef
 # install_missing(packages): installs those that are not there.
 define install_missing

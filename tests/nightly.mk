@@ -58,8 +58,8 @@ nightly-asan: deps-test
 	@$(call compile,asan-ubsan)
 	@$(REPORT) asan-ubsan '-j $(JOBS)'
 
-nightly-lint: LINT = --all
-nightly-includes: LINT = --alone
+nightly-lint: LINT_OPTIONS = --all
+nightly-includes: LINT_OPTIONS = --alone
 nightly-lint nightly-includes: deps-test
 	$(run_linters)
 

@@ -86,6 +86,7 @@ bool AnyRunsEtcd37(const VersionsByUrls& versions) {
 absl::Status CheckQuorumWithoutOldVoters(const membership::Cluster& cluster,
                                          const std::vector<membership::Member>& others,
                                          const VersionsByUrls& versions) {
+  if (cluster.members().empty()) return absl::OkStatus();  // the flags do not say who votes
   absl::Status first_old;
   std::set<std::vector<std::string>> rest;
   for (const membership::Member& other : others) {
@@ -211,11 +212,11 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
   if (!restored && !must_know) writer = membership::NewestRelease(membership::kOwnLevel);
   if (others.empty()) return writer;
   const Timeouts timeouts = config.timeouts();
-  ETCDD_RETURN_IF_ERROR(
-      CheckQuorumWithoutOldVoters(cluster, others, AskVersions(others, timeouts, peers)));
   ETCDD_ASSIGN_OR_RETURN(auto running,
                          must_know ? AwaitRunningRelease(cluster, others, timeouts, peers, wait)
                                    : FindRunningRelease(others, timeouts, peers));
+  ETCDD_RETURN_IF_ERROR(
+      CheckQuorumWithoutOldVoters(cluster, others, AskVersions(others, timeouts, peers)));
   // The others know better: the downgrade may have begun or ended since this member stopped.
   const std::optional<bool> said =
       running.has_value() ? AskDowngrade(others, timeouts, peers) : std::nullopt;

@@ -29,9 +29,10 @@ OTHER_FAILURE = re.compile("|".join([
     r"FAILED: ",  # run.py and the simulators
     r": Failure$",  # GoogleTest
     r"^MISMATCH|^FAILED [^(]",  # the comparisons with etcd
-    r"\.\.\. (FAIL|ERROR)$",  # unittest without run.py
     r"--- FAIL",  # Go
 ]), re.MULTILINE)
+# Under run.py, unittest may print this for a case that is only out of time.
+UNITTEST_FAILURE = re.compile(r"\.\.\. (FAIL|ERROR)$", re.MULTILINE)
 
 
 @dataclass
@@ -45,8 +46,11 @@ class Program:
     is_repetition: bool = False
 
     def only_ran_out_of_time(self) -> bool:
-        is_late = self.was_ended_by_ctest or OUT_OF_TIME.search(self.output) is not None
-        return self.failed and is_late and not OTHER_FAILURE.search(self.output)
+        if not self.failed or OTHER_FAILURE.search(self.output):
+            return False
+        if OUT_OF_TIME.search(self.output):
+            return True
+        return self.was_ended_by_ctest and not UNITTEST_FAILURE.search(self.output)
 
     def passed_cases(self) -> int:
         """As GoogleTest and tests/e2e/run.py count them. Any other program is one case."""

@@ -163,6 +163,7 @@ class Member:
     def launch(self, **popen):
         """Starts the process without waiting for anything. Its log begins anew."""
         assert not self.alive(), "runs already"
+        self.note_surprising_end()
         popen.setdefault("env", {**os.environ, **self.environment})
         evidence.save_log(self)
         evidence.members.add(self)
@@ -228,6 +229,7 @@ class Member:
     def terminate(self, seconds=PATIENCE_SECONDS):
         """SIGTERM and the exit code that follows it; 0 if the signal itself ended the process, as
         it does after an orderly stop."""
+        self.note_surprising_end()
         self.signal(signal.SIGTERM)
         code = self.wait(seconds)
         return 0 if code == -signal.SIGTERM else code

@@ -257,7 +257,7 @@ class Machines:
 class IncidentsBesideEtcdTest(unittest.TestCase):
     def play_all(self, name, cases, seconds, of_etcd=None):
         """Returns the outcome and the reason of each case. Each lane has machines of its own.
-        Wrong data that is worse than the result `of_etcd` fails at once, and gets no second try."""
+        Wrong data fails at once if the result `of_etcd` has the right data."""
         if name == "etcd":
             programs = mixed_case.program(RELEASE), mixed_case.program(RELEASE, "etcdutl")
         else:
@@ -278,7 +278,7 @@ class IncidentsBesideEtcdTest(unittest.TestCase):
                         machines.live_past()
                     results[case] = outcome, reason = machines.play(case, seconds)
                     if (of_etcd and outcome == Outcome.WRONG_DATA
-                            and is_worse(outcome, of_etcd[case][0])):
+                            and of_etcd[case][0] < Outcome.NO_SERVICE):
                         print(f"\nFAILED: {text_of(case)}", flush=True)
                         self.fail(f"{text_of(case)} - etcd: {of_etcd[case][1]}; etcdd: {reason}")
         with concurrent.futures.ThreadPoolExecutor(options.lanes) as pool:
@@ -297,6 +297,9 @@ class IncidentsBesideEtcdTest(unittest.TestCase):
         # A busy machine may have kept a member from reacting, so such cases are played again.
         for seconds in (REACTION_SECONDS, 4 * REACTION_SECONDS):
             results["etcd"].update(self.play_all("etcd", to_play, seconds))
+            # No second result replaces wrong data of etcdd.
+            to_play = set(to_play) - {case for case, (outcome, _) in results["etcdd"].items()
+                                      if outcome == Outcome.WRONG_DATA}
             results["etcdd"].update(self.play_all("etcdd", to_play, seconds, results["etcd"]))
             worse = [case for case in cases
                      if is_worse(results["etcdd"][case][0], results["etcd"][case][0])]

@@ -10,7 +10,6 @@ import faults
 import plans
 import recorded_case
 import seeds
-from out_of_time import NoAnswer
 
 
 def parse_seeds(text):
@@ -76,7 +75,7 @@ class History(faults.Faults):
             getattr(self, kind.name)(variant)
             self.await_recovery()
         self.end()
-        return self.judge()
+        return self.judge(timeout="5m")
 
 
 class Summary(unittest.TestCase):
@@ -92,8 +91,8 @@ class Summary(unittest.TestCase):
             print(f"{left_out} seeds are left out, because their faults need etcdd")
         if by_verdict["failed"] or by_verdict["violation"]:
             return  # each of those has failed as a case of its own
-        if len(by_verdict["unproven"]) > len(PLANS) // HISTORIES_PER_UNPROVEN:
-            raise NoAnswer("too many are unproven")
+        self.assertLessEqual(len(by_verdict["unproven"]), len(PLANS) // HISTORIES_PER_UNPROVEN,
+                             "too many are unproven")
         self.assertEqual(by_verdict["not run"], [])
         self.assertTrue(by_verdict["passed"], "no history has passed")
 

@@ -72,9 +72,9 @@ endef
 
 .PHONY: help run cluster compose compose-down bench sanitize format clean lint fuzz reference
 .PHONY: test test-unit test-all test-long test-arm64 test-release-files test-release-rest
-.PHONY: deps deps-test deps-go deps-dist deps-arm64 build server release image compile-commands
+.PHONY: deps deps-test deps-go deps-rest deps-dist deps-arm64 build server release image
 .PHONY: install install-names package package-arm64 dist tarball bundle bundle-arm64
-.PHONY: new-release release-files release-files-in-container github-draft figures
+.PHONY: new-release release-files release-files-in-container github-draft figures compile-commands
 
 help:
 	@echo 'Try it'
@@ -109,6 +109,9 @@ deps:
 
 deps-test: deps
 	$(call install_missing,$(TEST_PACKAGES) $(call listed,packages-test-long.txt))
+
+deps-rest: deps-test deps-go
+	$(call install_missing,$(call listed,packages-test-rest.txt))
 
 build: deps-test
 	@$(call compile,release)
@@ -282,7 +285,7 @@ published = ETCDD_TARBALL=$(CURDIR)/build/publish/etcdd-v$(VERSION)-linux-$(1).t
             ETCDD_PACKAGES=$(CURDIR)/build/publish ETCDD_IMAGE_UNDER_TEST=etcdd:$(VERSION)
 
 # The binaries for arm64 run under qemu.
-test-release-files: build deps-go
+test-release-files: build deps-rest
 	$(call install_missing,binutils libc6-arm64-cross libgcc-s1-arm64-cross)
 	tests/e2e/prepare.sh release
 	docker load --input build/publish/etcdd-v$(VERSION)-image-amd64.tar.gz
@@ -290,7 +293,7 @@ test-release-files: build deps-go
 	@$(call published,arm64) $(REPORT) release '-R e2e_tarball_test'
 
 # The commands of the manual, and histories with each kind of fault.
-test-release-rest: build deps-go
+test-release-rest: build deps-rest
 	tests/e2e/prepare.sh release
 	@$(REPORT) release "-j $(PROCESS_JOBS) -L 'release-(pages|histories)'"
 

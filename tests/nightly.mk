@@ -28,12 +28,12 @@ test-nightly:
 nightly-parts:
 	@echo $(ALL_PARTS)
 
-$(call nightly,$(PROCESS_PARTS)): deps-test deps-go
+$(call nightly,$(PROCESS_PARTS)): deps-rest
 	@$(call compile,release,process_tests)
 	tests/e2e/prepare.sh nightly
 	@$(call run_part,$(PROCESS_JOBS))
 
-$(call nightly,$(ECOSYSTEM_PARTS)): deps-test deps-go
+$(call nightly,$(ECOSYSTEM_PARTS)): deps-rest
 	@$(call compile,release,etcdd etcddutl etcdd_pages)
 	tests/e2e/build_released.sh
 	@$(call run_part,1)

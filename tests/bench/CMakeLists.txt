@@ -44,6 +44,7 @@ set_tests_properties(
   bench_smoke_scripts bench_smoke_write_window
   PROPERTIES LABELS bench-smoke TIMEOUT 300
              ENVIRONMENT "ETCDD_BINARY=$<TARGET_FILE:etcdd>;BENCH=$<TARGET_FILE:etcdd-bench>")
+set_property(TEST bench_smoke_etcd bench_smoke_kubernetes APPEND PROPERTY LABELS nightly-api)
 # It needs root, loop devices and the I/O controller of cgroups.
 set_property(TEST bench_smoke_write_window APPEND PROPERTY LABELS nightly-speed)
 set_property(TEST bench_smoke_write_window PROPERTY RUN_SERIAL ON)
@@ -71,3 +72,7 @@ etcdd_binary(NAME floor_bench SOURCES floor_bench.cc
 etcdd_binary(NAME cleanup_bench
   SOURCES cleanup_bench.cc
   DEPENDS etcdd_base etcdd_rocks_backend RocksDB::rocksdb-shared)
+
+# No test runs these, so they are built only when they are named.
+set_target_properties(mvcc_bench wal_bench image_bench floor_bench cleanup_bench
+                      PROPERTIES EXCLUDE_FROM_ALL ON)

@@ -45,6 +45,7 @@ etcdd_binary(
     init_fuzz.cc secrets_fuzz.cc start_fuzz.cc cluster_fuzz.cc
     ${parsers}
   DEPENDS
+    GTest::gtest  # so it is compiled like a test, without optimisation
     etcdd_memory_store
     etcdd_mem_backend etcdd_raft
     etcdd_apply_wire etcdd_auth etcdd_bench_client etcdd_bolt_fixture etcdd_flags etcdd_json

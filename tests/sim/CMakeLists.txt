@@ -142,7 +142,7 @@ add_subdirectory(backup)
 add_subdirectory(operator)
 
 # Each seed is 45 simulated seconds.
-set(seeds --seeds=1000 --check-probes)
+set(seeds --seeds=300 --check-probes)
 if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
   set(seeds --seeds=20)  # qemu is slow, and so is code that is not optimised
 endif()

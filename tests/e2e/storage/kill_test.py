@@ -98,7 +98,7 @@ def main():
         print(f"{acknowledged} acknowledged, revision {history.last()}, {snapshots} snapshots, "
               f"segments {segments}, {time.monotonic() - begin:.0f} s", flush=True)
         check_hash(victim, history)
-        assert args.rounds < 100 or snapshots >= 5, "too few snapshots were taken to prove anything"
+        assert snapshots >= args.rounds // 20, "too few snapshots were taken to prove anything"
     except BaseException:
         print(victim.log_text()[-4000:], file=sys.stderr)
         raise

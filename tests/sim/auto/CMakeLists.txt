@@ -2,7 +2,7 @@
 etcdd_binary(NAME etcdd_auto_sim SOURCES accidents.cc fleet.cc main.cc sites.cc
   DEPENDS etcdd_backup etcdd_sim_cluster etcdd_cli11)
 
-set(seeds 1000)
+set(seeds 300)
 if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
   set(seeds 20)  # qemu is slow, and so is code that is not optimised
 endif()

@@ -33,8 +33,8 @@ set_tests_properties(sim_operator_stories sim_operator_seeds PROPERTIES LABELS f
 etcdd_nightly_simulation(sim_operator_fresh_seeds stories etcdd_operator_sim
                          --depth=2 --seeds=20000)
 
-# Seven has no factor in common with the numbers of fates and orders, so the part has some of each.
-set(shards 7)
+# 17 has no factor in common with the numbers of fates and orders, so the part has some of each.
+set(shards 17)
 if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
   set(shards 401)
 endif()

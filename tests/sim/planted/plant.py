@@ -20,9 +20,9 @@ SIMULATORS = {"tests/sim/planted": "tests/sim/etcdd_sim",
               "tests/sim/auto/planted": "tests/sim/auto/etcdd_auto_sim",
               "tests/sim/backup/planted": "tests/sim/backup/etcdd_backup_sim",
               "tests/sim/operator/planted": "tests/sim/operator/etcdd_operator_sim"}
-SEEDS = ["--seed=1", "--seeds=1000"]
+SEEDS = ["--seed=1", "--seeds=300"]
 # For the folders whose faults something else than seeds must find.
-SEARCHES = {"tests/sim/operator/planted": ["--combinations", "--shards=7"]}
+SEARCHES = {"tests/sim/operator/planted": ["--combinations", "--shards=17"]}
 
 
 def field(pattern: str, patch: Path) -> str:

@@ -110,7 +110,7 @@ class PackageTest(case.ClusterTest):
         self.on_machine("echo 'Dpkg::Options { --force-confnew; };' >/etc/apt/apt.conf.d/50local")
         self.on_machine(f"{install} /packages/etcdd.deb && grep ^ETCD_NAME=m1 /etc/default/etcdd")
         self.on_machine("install /bin/false /usr/local/bin/etcddutl")  # as from an earlier tarball
-        self.on_machine(script + "run_tool --help")
+        self.on_machine(script + "run_tool --help && rm /usr/local/bin/etcddutl")
 
         self.on_machine("ln -s /lib/systemd/system/etcdd.service /etc/systemd/system/own.service")
         self.on_machine(script + "stop_member; test -L /etc/systemd/system/own.service")

@@ -105,7 +105,10 @@ class RecordedCase(repair_case.RepairCase, proxies.ProxyTest):
         if not any(kind.corrupts for kind, _ in self.plan.faults):
             self.assertEqual([text for text in m.messages() if "damaged" in text], [], m.name)
         if not any(kind.logs_errors for kind, _ in self.plan.faults):
-            self.assertEqual(m.errors(), [], m.name)
+            # The test itself causes the panic of a failpoint.
+            self.assertEqual([line for line in m.errors()
+                              if not line.get("error", "").startswith("failpoint panic: ")],
+                             [], m.name)
 
     def start(self, *members):
         for m in members:

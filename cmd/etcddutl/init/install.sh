@@ -54,15 +54,20 @@ path_of() {
   fi
 }
 
-run_tool() { "$(path_of etcddutl || echo etcddutl)" "$@"; }
+tool_path() { path_of etcddutl || echo etcddutl; }
+
+run_tool() { "$(tool_path)" "$@"; }
 
 is_too_old() { case $1 in 0.* | 1.[0-4].*) ;; *) return 1 ;; esac }
 
 # Prints nothing if the machine has no etcddutl.
 tool_version() { run_tool version 2>/dev/null | sed -n 's/^etcddutl version: //p'; }
 
-check_tool_is_not_too_old() {
-  ! is_too_old "$(tool_version)" ||
+check_tool() {
+  version=$(tool_version | grep .) ||
+    fail "\`$(tool_path) version\` prints no version, so that program is missing or broken." \
+      "Remove it if it is left over from an earlier install, and name a package."
+  ! is_too_old "$version" ||
     fail "etcddutl is older than 1.5.0, which is too old for this script. Give it a newer" \
       "package. Upgrade a running cluster to 1.5.0 first (docs/upgrades.md)."
 }
@@ -136,7 +141,7 @@ check_lines() {
     "a comment after a value. Write only VARIABLE=VALUE."
 }
 
-verify_folder() { (check_tool_is_not_too_old) && run_tool init verify --dir "$folder"; }
+verify_folder() { (check_tool) && run_tool init verify --dir "$folder"; }
 
 check_address() {
   address=$(setting ETCD_LISTEN_PEER_URLS | sed 's|,.*||; s|.*//||; s|:[0-9]*$||' | tr -d '[]')
@@ -531,7 +536,7 @@ if [ -n "$package" ]; then
 elif ! $had_service; then
   fail "the service etcdd is not installed. Name the Debian package or the tarball."
 else
-  check_tool_is_not_too_old
+  check_tool
 fi
 check_files etcdd.env ca.crt server.crt server.key peer.secret
 read_values

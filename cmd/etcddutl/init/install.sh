@@ -60,13 +60,12 @@ run_tool() { "$(tool_path)" "$@"; }
 
 is_too_old() { case $1 in 0.* | 1.[0-4].*) ;; *) return 1 ;; esac }
 
-# Prints nothing if the machine has no etcddutl.
-tool_version() { run_tool version 2>/dev/null | sed -n 's/^etcddutl version: //p'; }
+# Fails if the machine has no etcddutl that runs.
+tool_version() { run_tool version | sed -n 's/^etcddutl version: //p' | grep .; }
 
 check_tool() {
-  version=$(tool_version | grep .) ||
-    fail "\`$(tool_path) version\` prints no version, so that program is missing or broken." \
-      "Remove it if it is left over from an earlier install, and name a package."
+  version=$(tool_version) ||
+    fail "$(tool_path) does not run. Give this script a package or tarball that fits this machine."
   ! is_too_old "$version" ||
     fail "etcddutl is older than 1.5.0, which is too old for this script. Give it a newer" \
       "package. Upgrade a running cluster to 1.5.0 first (docs/upgrades.md)."
@@ -84,7 +83,7 @@ check_package_is_not_too_old() {
 # etcddutl reads the settings files: that of `cluster apply`, or else this machine's.
 read_values() {
   values=${ETCDD_VALUES-}
-  if [ -z "$values" ] && version=$(tool_version | grep .) && ! is_too_old "$version"; then
+  if [ -z "$values" ] && version=$(tool_version 2>/dev/null) && ! is_too_old "$version"; then
     values=$(run_tool init verify --values --dir "$folder")
   fi
   [ -n "$values" ] || check_lines

@@ -333,12 +333,14 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         m1.do("systemctl stop etcdd")
         self.assertIn("Start m1", desk.do(apply + " --package etcdd.deb --dry-run"))
 
-    def test_a_tool_that_fails_without_a_message(self):
+    def test_a_tool_that_does_not_run(self):
         desk, m1 = self.create(1)
         desk.do("scp -r cluster/m1 m1:")
         m1.install_copy("etcddutl", os.path.abspath(self.programs()["etcddutl"]))
-        self.wrap_program(m1, "etcddutl", "exit 1")
-        self.fails("ssh m1 sh m1/install.sh", "/etcddutl version` prints no version")
+        self.wrap_program(m1, "etcddutl", "cat /run/cause >&2; exit 1")
+        for cause in "", "GLIBC_2.34 not found":
+            m1.write("/run/cause", cause)
+            self.fails("ssh m1 sh m1/install.sh", cause, "/etcddutl does not run")
 
     def test_a_half_installed_machine(self):
         desk, _ = self.create(1)

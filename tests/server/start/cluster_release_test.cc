@@ -5,6 +5,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gmock/gmock.h"
@@ -158,6 +159,31 @@ TEST_F(ClusterReleaseTest, OnlyOldVotersThatTheQuorumNeedsStopAStart) {
        {start_beside({etcd, old, old, silent}), start_beside({old, old, etcd, silent})}) {
     EXPECT_THAT(std::string(refused.message()), ::testing::HasSubstr("no quorum without them"));
   }
+}
+
+TEST_F(ClusterReleaseTest, OldVotersThatStartDuringTheWaitStopATakeOver) {
+  Add(3);
+  bool has_waited = false;
+  ScriptedPeers peers([&has_waited](auto, auto) -> PeerAnswer {
+    if (!has_waited) return absl::UnavailableError("connection refused");
+    return PeerReply{200, R"({"etcdserver":"3.5.16","etcdd":"1.4.0"})", ""};
+  });
+  const auto wait_once = [&has_waited] { return !std::exchange(has_waited, true); };
+  const auto release = ReleaseToTakeOver(config_, cluster_, false, InAnyCluster(peers), wait_once);
+  EXPECT_THAT(std::string(release.status().message()),
+              ::testing::HasSubstr("no quorum without them"));
+}
+
+TEST_F(ClusterReleaseTest, OldMembersThatOnlyTheFlagsListStopNoStart) {
+  config_.name = "a";
+  config_.initial_cluster = ParseInitialCluster("a=http://h:1,b=http://h:2,c=http://h:3").value();
+  ScriptedPeers peers([](auto, auto) -> PeerAnswer {
+    return PeerReply{200, R"({"etcdserver":"3.7.1","etcdd":"1.4.0"})", ""};
+  });
+  const membership::Cluster without_members(7, 1);
+  const auto release =
+      ReleaseToTakeOver(config_, without_members, false, InAnyCluster(peers), [] { return false; });
+  EXPECT_EQ(release.status(), absl::OkStatus());
 }
 
 TEST_F(ClusterReleaseTest, Etcd37StaysNamed) {

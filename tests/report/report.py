@@ -30,6 +30,7 @@ OTHER_FAILURE = re.compile("|".join([
     r": Failure$",  # GoogleTest
     r"^MISMATCH|^FAILED [^(]",  # the comparisons with etcd
     r"--- FAIL",  # Go
+    r"^DO NOT REPEAT: ",  # a result that the program can judge only at its end
 ]), re.MULTILINE)
 # Under run.py, unittest may print this for a case that is only out of time.
 UNITTEST_FAILURE = re.compile(r"\.\.\. (FAIL|ERROR)$", re.MULTILINE)

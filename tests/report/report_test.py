@@ -131,8 +131,8 @@ class ReportTest(unittest.TestCase):
                  "then_hangs": self.failing_once(["assert False", "time.sleep(60)"]),
                  "gtest": once("a.cc:1: Failure"), "simulator": once("seed 7 FAILED: lost"),
                  "differential": once("MISMATCH: seed 7"), "go": once("  --- FAIL: TestA"),
-                 "unittest": once("test_a ... FAIL")}
-        code, lines = self.report(tests, words=("p", "-j8"), limited=" ".join(tests), seconds=10)
+                 "unittest": once("test_a ... FAIL"), "pending": once("DO NOT REPEAT: wrong data")}
+        code, lines = self.report(tests, words=("p", "-j9"), limited=" ".join(tests), seconds=10)
         self.assertEqual((code, sorted(lines[:-1])), (1, sorted(f"FAILED: {n}" for n in tests)))
 
     def test_what_checked_nothing_fails(self):

@@ -53,3 +53,4 @@ class Failpoints:
         said = [line.get("error") for line in self.member.errors()]
         assert (code, said) == (-signal.SIGABRT, [f"failpoint panic: {name}"]), (
             f"{name}: exit {code}\n{self.member.log_text()[-4000:]}")
+        self.member.planned_crash = self.member.process

@@ -146,6 +146,7 @@ class Member:
         self.clients = []  # api.Client; they connect anew when a restarted member serves
         self._served_by = None
         self._awaited = None
+        self.planned_crash = None  # the process that a test has made crash
         self.log_path = os.path.join(self.scratch, "log")
 
     # --- processes
@@ -207,8 +208,10 @@ class Member:
         return self.process is not None and self.process.poll() is None
 
     def note_surprising_end(self):
-        """A crash is one, and so is any end that the test has not caused or waited for."""
-        code = self.process and self.process.poll()
+        """An unplanned crash is one, and so is any end that the test has not caused or awaited."""
+        if self.process in (None, self.planned_crash):
+            return
+        code = self.process.poll()
         if code in _CRASHES or (code is not None and self.process is not self._awaited):
             surprising_ends.add(self)
 

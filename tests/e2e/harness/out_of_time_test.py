@@ -8,7 +8,7 @@ import tempfile
 import unittest
 
 _FAILING = """
-import api, case, grpc, polling, signal, unittest
+import api, case, contextlib, failpoints, grpc, polling, signal, unittest
 class Some(case.MemberTest):
     def setUp(self):
         self.m = self.member().start()
@@ -18,6 +18,16 @@ class Some(case.MemberTest):
     def test_late_call(self):
         self.m.signal(signal.SIGSTOP)
         self.kv.get(b"k")
+    def test_late_call_after_failpoint(self):
+        self.m = self.member()
+        points = failpoints.Failpoints(self.m)
+        self.m.start()
+        points.arm("raftBeforeSave", "panic")
+        with contextlib.suppress(grpc.RpcError):
+            self.client(self.m).put(b"k", b"v")
+        points.wait_for_crash("raftBeforeSave")
+        self.kv = self.client(self.m.start(), timeout_seconds=0.2)
+        self.test_late_call()
     def test_late_wait(self):
         self.m.signal(signal.SIGSTOP)
         self.wait_for_key()
@@ -59,7 +69,7 @@ class OutOfTimeTest(unittest.TestCase):
         for kept in re.findall("are kept in (.*)", run.stderr):
             shutil.rmtree(kept, ignore_errors=True)
         self.assertEqual(re.findall("(?m)^OUT OF TIME: Some.test_(.*)", run.stdout),
-                         ["late_call", "late_wait"], run.stderr)
+                         ["late_call", "late_call_after_failpoint", "late_wait"], run.stderr)
         self.assertEqual(re.findall("(?m)^FAILED: Some.test_(.*)", run.stdout),
                          ["crash", "exit", "missing_key", "missing_log_line", "refused_call",
                           "repeated_assertion", "silent_watch", "wrong_and_then_late"])

@@ -257,7 +257,7 @@ class Machines:
 class IncidentsBesideEtcdTest(unittest.TestCase):
     def play_all(self, name, cases, seconds, of_etcd=None):
         """Returns the outcome and the reason of each case. Each lane has machines of its own.
-        Wrong data fails at once if the result `of_etcd` has the right data."""
+        `of_etcd` has etcd's results of the same cases."""
         if name == "etcd":
             programs = mixed_case.program(RELEASE), mixed_case.program(RELEASE, "etcdutl")
         else:
@@ -277,10 +277,12 @@ class IncidentsBesideEtcdTest(unittest.TestCase):
                         stack.enter_context(machines.cluster)
                         machines.live_past()
                     results[case] = outcome, reason = machines.play(case, seconds)
-                    if (of_etcd and outcome == Outcome.WRONG_DATA
-                            and of_etcd[case][0] < Outcome.NO_SERVICE):
-                        print(f"\nFAILED: {text_of(case)}", flush=True)
-                        self.fail(f"{text_of(case)} - etcd: {of_etcd[case][1]}; etcdd: {reason}")
+                    if outcome == Outcome.WRONG_DATA and of_etcd and of_etcd[case][0] != outcome:
+                        print(f"\nDO NOT REPEAT: {text_of(case)} - {reason}", flush=True)
+                        # etcd has served the right data, so no second round can excuse this.
+                        if of_etcd[case][0] < Outcome.NO_SERVICE:
+                            self.fail(f"{text_of(case)} - etcd: {of_etcd[case][1]}; "
+                                      f"etcdd: {reason}")
         with concurrent.futures.ThreadPoolExecutor(options.lanes) as pool:
             for future in [pool.submit(lane) for _ in range(options.lanes)]:
                 future.result()

@@ -65,6 +65,7 @@ class History(faults.Faults):
               f"{found['failed']} failed ones, {found['events']} events", flush=True)
         problem = f"{found['reason']}; the history is in {self.folder}"
         if found["verdict"] == "unproven":
+            print(f"DO NOT REPEAT: seed {self.plan.seed} is unproven", flush=True)
             self.skipTest(f"unproven: {problem}")
         self.assertEqual(found["verdict"], "passed", problem)
         shutil.rmtree(self.folder)

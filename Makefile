@@ -217,7 +217,7 @@ package-arm64: deps-arm64
 	cpack --config build/arm64/CPackConfig.cmake -B build/packages
 
 test-arm64: deps-arm64
-	$(call install_missing,$(UNIT_TEST_PACKAGES))
+	$(call install_missing,$(UNIT_TEST_PACKAGES) etcd-client)
 	@$(call compile,arm64)
 	@$(REPORT) arm64 '-j $(JOBS)'
 

@@ -28,8 +28,9 @@ test-nightly:
 nightly-parts:
 	@echo $(ALL_PARTS)
 
+nightly-speed: MORE_TARGETS = micro_benchmarks
 $(call nightly,$(PROCESS_PARTS)): deps-rest
-	@$(call compile,release,process_tests)
+	@$(call compile,release,process_tests $(MORE_TARGETS))
 	tests/e2e/prepare.sh nightly
 	@$(call run_part,$(PROCESS_JOBS))
 

@@ -25,7 +25,8 @@ jobs:
     needs: list
     name: ${{ matrix.part }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    # A test that hangs is repeated once, and the report comes only after that.
+    timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
@@ -47,6 +48,12 @@ jobs:
       - run: git config --global --add safe.directory '*'
       # Ubuntu uses 32 random bits in an address. The sanitizers of clang 14 crash above 28.
       - run: sysctl -w vm.mmap_rnd_bits=28
+      # A cgroup with processes of its own cannot limit the memory or the disks of its children.
+      - name: Move the processes out of the container's root cgroup
+        run: |
+          cd /sys/fs/cgroup && mkdir job
+          xargs -n 1 <cgroup.procs >job/cgroup.procs || true
+          sed 's/[a-z_]\+/+&/g' cgroup.controllers >cgroup.subtree_control
       # The runner's own engine would look for the tests' files outside this container.
       - name: Start a Docker engine
         run: |

@@ -73,6 +73,8 @@ etcdd_binary(NAME cleanup_bench
   SOURCES cleanup_bench.cc
   DEPENDS etcdd_base etcdd_rocks_backend RocksDB::rocksdb-shared)
 
-# No test runs these, so they are built only when they are named.
-set_target_properties(mvcc_bench wal_bench image_bench floor_bench cleanup_bench
-                      PROPERTIES EXCLUDE_FROM_ALL ON)
+# No test runs these, so only the nightly part `speed` builds them.
+set(micro_benchmarks mvcc_bench wal_bench image_bench floor_bench cleanup_bench)
+set_target_properties(${micro_benchmarks} PROPERTIES EXCLUDE_FROM_ALL ON)
+add_custom_target(micro_benchmarks)
+add_dependencies(micro_benchmarks ${micro_benchmarks})

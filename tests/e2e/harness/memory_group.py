@@ -1,6 +1,7 @@
 """A memory cgroup of its own for a server under test, of version 1 or 2, whichever the machine has.
 
-It is made below the group that this process is in, so that limits from outside stay in force.
+It is made as near to this process's group as the kernel allows, so that limits from outside stay in
+force.
 """
 
 import os
@@ -41,12 +42,20 @@ def _fields(path):
     return fields
 
 
+def _parent_in_version2():
+    """Only the root, or a group without processes, can limit the memory of its children."""
+    group = _own_group("")
+    while group and "memory" not in _read(os.path.join(_ROOT, group, "cgroup.subtree_control")):
+        group = os.path.dirname(group)
+    return os.path.join(_ROOT, group)
+
+
 class MemoryGroup:
     """Processes that may use `limit` bytes together, page cache included; None: no limit."""
 
     def __init__(self, name, limit):
         self._version2 = os.path.exists(os.path.join(_ROOT, "cgroup.controllers"))
-        parent = os.path.join(_ROOT, _own_group("")) if self._version2 else os.path.join(
+        parent = _parent_in_version2() if self._version2 else os.path.join(
             _ROOT, "memory", _own_group("memory"))
         self._path = os.path.join(parent, f"{name}.{os.getpid()}")
         try:
@@ -55,8 +64,8 @@ class MemoryGroup:
             os.mkdir(self._path)
         except OSError as error:
             raise GroupError(
-                f"cannot make a memory cgroup in {parent}: {error}. Run as root; with cgroup"
-                " version 2 in the root group or one that has no processes of its own") from error
+                f"cannot make a memory cgroup in {parent}: {error}. Run as root. In a container"
+                " with cgroup version 2, move all processes out of its root group") from error
         if limit is not None:
             self.set_limit(limit)
 

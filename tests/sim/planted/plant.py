@@ -21,8 +21,9 @@ SIMULATORS = {"tests/sim/planted": "tests/sim/etcdd_sim",
               "tests/sim/backup/planted": "tests/sim/backup/etcdd_backup_sim",
               "tests/sim/operator/planted": "tests/sim/operator/etcdd_operator_sim"}
 SEEDS = ["--seed=1", "--seeds=300"]
-# For the folders whose faults something else than seeds must find.
-SEARCHES = {"tests/sim/operator/planted": ["--combinations", "--shards=17"]}
+# For the folders whose simulator CI runs with other options.
+SEARCHES = {"tests/sim/backup/planted": ["--seed=1", "--seeds=100"],
+            "tests/sim/operator/planted": ["--combinations", "--shards=17"]}
 
 
 def field(pattern: str, patch: Path) -> str:

@@ -334,7 +334,7 @@ bench: deps-test release
 	tests/bench/kubernetes.py --nodes 5000 --seconds 60 etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
 
 # FIGURES has options, such as --sections costs; see tests/bench/figures/README.md.
-figures: deps-test deps-go release
+figures: deps-rest release
 	$(SUDO) tests/bench/figures/figures.py $(FIGURES)
 
 fuzz: deps-test

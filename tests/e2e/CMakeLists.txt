@@ -248,7 +248,7 @@ etcdd_e2e_test(NAME standby_upgrade_test TIMEOUT 1800 LABELS nightly-etcd)
 # proxy/
 etcdd_e2e_test(NAME grpc_proxy_chaos_test TIMEOUT 180 LABELS nightly-api)
 etcdd_e2e_test(NAME grpc_proxy_test TIMEOUT 300)
-etcdd_e2e_test(NAME grpc_proxy_outage_test TIMEOUT 300)
+etcdd_e2e_test(NAME grpc_proxy_outage_test TIMEOUT 300 LABELS nightly-api)
 etcdd_e2e_test(NAME grpc_proxy_watch_test TIMEOUT 300)
 etcdd_e2e_test(NAME tcp_gateway_test TIMEOUT 180)
 

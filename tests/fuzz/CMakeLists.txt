@@ -1,5 +1,5 @@
-# One program for all targets; see README.md. With the preset `fuzz` libFuzzer drives it; in every
-# other build it replays the corpora.
+# One program for all targets; see README.md. With the preset `fuzz` libFuzzer drives it; with
+# the other sanitizer presets it replays the corpora.
 
 # Parsers whose libraries would bring RocksDB, gRPC and the whole member into a build for fuzzing.
 set(parsers
@@ -61,6 +61,8 @@ if(ETCDD_SANITIZE MATCHES "fuzzer")
   target_link_options(fuzzer PRIVATE -fsanitize=fuzzer)
   # Generated code is not ours to check, and takes minutes to build with sanitizers.
   target_compile_options(etcdd_proto PRIVATE -fno-sanitize=all -O0 -g0)
+elseif(NOT ETCDD_SANITIZE)
+  set_target_properties(fuzzer PROPERTIES EXCLUDE_FROM_ALL ON)
 else()
   add_test(NAME fuzz_corpora COMMAND fuzzer ${CMAKE_CURRENT_SOURCE_DIR}/testdata)
   set_tests_properties(fuzz_corpora PROPERTIES LABELS fast TIMEOUT 300)

@@ -65,7 +65,7 @@ tool_version() { run_tool version | sed -n 's/^etcddutl version: //p' | grep .; 
 
 check_tool() {
   version=$(tool_version) ||
-    fail "$(tool_path) does not run. Give this script a package or tarball that fits this machine."
+    fail "$(tool_path) does not run. Install a package or tarball that fits this machine."
   ! is_too_old "$version" ||
     fail "etcddutl is older than 1.5.0, which is too old for this script. Give it a newer" \
       "package. Upgrade a running cluster to 1.5.0 first (docs/upgrades.md)."

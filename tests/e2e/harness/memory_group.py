@@ -55,16 +55,17 @@ class MemoryGroup:
 
     def __init__(self, name, limit):
         self._version2 = os.path.exists(os.path.join(_ROOT, "cgroup.controllers"))
-        parent = _parent_in_version2() if self._version2 else os.path.join(
-            _ROOT, "memory", _own_group("memory"))
-        self._path = os.path.join(parent, f"{name}.{os.getpid()}")
         try:
             if self._version2:
+                parent = _parent_in_version2()
                 _write(os.path.join(parent, "cgroup.subtree_control"), "+memory")
+            else:
+                parent = os.path.join(_ROOT, "memory", _own_group("memory"))
+            self._path = os.path.join(parent, f"{name}.{os.getpid()}")
             os.mkdir(self._path)
         except OSError as error:
             raise GroupError(
-                f"cannot make a memory cgroup in {parent}: {error}. Run as root. In a container"
+                f"cannot make a memory cgroup: {error}. Run as root. In a container"
                 " with cgroup version 2, move all processes out of its root group") from error
         if limit is not None:
             self.set_limit(limit)

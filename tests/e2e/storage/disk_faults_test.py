@@ -272,8 +272,11 @@ class DiskFaultsTest(case.ProcessesTest):
             disk.launch(Fault(faulty_disk.ERROR, "read ./data/member/snap/etcdd.db/N.sst", 1))
         for m in cluster.members:
             m.wait_for_log(m.ready)
-            self.assertIn("is not there", m.log_text())
-        model.check(client)
+            # A member that tries again after another one has gone on may copy that one's state.
+            self.assertRegex(m.log_text(), "is not there|received the state of another member")
+        self.assertIn("is not there", "".join(m.log_text() for m in cluster.members))
+        for m in cluster.members:
+            model.check(self.client(m))
 
     def test_the_disk_loses_what_was_not_synced(self):
         """Otherwise the other tests would prove nothing."""

@@ -14,6 +14,8 @@
 #   ETCDD_NO_RESTART=yes       install only the files that a running member reloads
 set -eu
 
+# A tarball's programs go there, and the PATH of sudo may lack it.
+PATH=$PATH:/usr/local/bin
 folder=$(dirname -- "$0")
 package=${1-}
 settings=/etc/default/etcdd

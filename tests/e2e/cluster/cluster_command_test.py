@@ -16,6 +16,10 @@ from manual import cluster_case, machine, page
 APPLY = cluster_case.APPLY
 NEW_SETTING = "sed -i '$a ETCD_QUOTA_BACKEND_BYTES=4294967296' cluster/*/etcdd.env"
 FILES = "sha256sum /etc/default/etcdd /etc/etcdd/* /etc/etcdd/.*.env"
+TARBALL_FILES = ("mkdir -p etcdd/systemd && cp /usr/local/bin/etcdd /usr/local/bin/etcddutl etcdd "
+                 f"&& cp {page.ROOT}/cmd/etcdd/etcdd.service etcdd/systemd "
+                 "&& touch etcdd/systemd/a.conf")
+PACK = "tar -I 'gzip -1' -cf etcdd.tar.gz etcdd"
 
 
 class ClusterCommandTest(cluster_case.ClusterCase):
@@ -342,6 +346,15 @@ class ClusterCommandTest(cluster_case.ClusterCase):
             m1.write("/run/cause", cause)
             self.fails("ssh m1 sh m1/install.sh", cause, "/etcddutl does not run")
 
+        # The operator follows the advice, with a sudo whose PATH lacks /usr/local/bin. The
+        # stand-ins for the system's programs are there too, so they get another folder.
+        desk.do(f"{TARBALL_FILES} && {PACK} && scp etcdd.tar.gz m1:")
+        m1.install_copy("etcdd", os.path.abspath(self.programs()["etcdd"]))
+        m1.do("mkdir /run/system && ln -s /usr/local/bin/* /run/system && rm /run/system/etcdd*")
+        desk.do("ssh m1 env PATH=/run/system:/usr/sbin:/usr/bin sh m1/install.sh etcdd.tar.gz")
+        self.assertIn("etcddutl version: ", m1.do("etcddutl version"))
+        self.assert_value(desk, "greeting", "hello", "https://10.0.0.1:2379")
+
     def test_a_half_installed_machine(self):
         desk, _ = self.create(1)
         m2 = self.machine("m2")
@@ -464,11 +477,9 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         for name, program in self.programs().items():
             m1.install_copy(name, os.path.abspath(program))
         m1.do("systemctl restart etcdd")
-        desk.do("mkdir -p etcdd/systemd && cp /usr/local/bin/etcddutl etcdd && cp "
-                f"{page.ROOT}/cmd/etcdd/etcdd.service etcdd/systemd && touch etcdd/systemd/a.conf")
-        pack = "tar -I 'gzip -1' -cf etcdd.tar.gz etcdd"
+        desk.do(TARBALL_FILES)
         upgrade = APPLY + " --allow-downtime --package etcdd.tar.gz"
-        desk.do(f"cp /bin/false etcdd/etcdd && echo >>etcdd/etcddutl && {pack}")
+        desk.do(f"cp /bin/false etcdd/etcdd && echo >>etcdd/etcddutl && {PACK}")
         programs = m1.do("sha256sum /usr/local/bin/etcdd*")
         self.wrap_program(m1, "sync", 'echo "$@" >>/run/synced; [ ! -e /run/full ] || '
                                       '[ "$1" != /usr/local/bin/etcddutl.new ] || exit 1')
@@ -481,7 +492,7 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         self.assertEqual(m1.do("sha256sum /usr/local/bin/etcdd*"), programs)
         desk.insist("etcddutl cluster status")
         before = self.processes()
-        desk.do(f"cp /usr/local/bin/etcdd etcdd && echo >>etcdd/etcdd && {pack} && {upgrade}")
+        desk.do(f"cp /usr/local/bin/etcdd etcdd && echo >>etcdd/etcdd && {PACK} && {upgrade}")
         self.assertNotEqual(self.processes(), before)
         self.assertIn("Nothing was changed", desk.do(upgrade))
         self.assertEqual(m1.do("ls -A /var/lib /usr/local/bin | grep etcdd"),

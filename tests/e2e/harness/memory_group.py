@@ -65,7 +65,7 @@ class MemoryGroup:
             os.mkdir(self._path)
         except OSError as error:
             raise GroupError(
-                f"cannot make a memory cgroup: {error}. Run as root. In a container"
+                f"cannot make a memory cgroup below {_ROOT}: {error}. Run as root. In a container"
                 " with cgroup version 2, move all processes out of its root group") from error
         if limit is not None:
             self.set_limit(limit)

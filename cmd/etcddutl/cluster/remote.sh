@@ -24,11 +24,14 @@ as_member() (
   exec setpriv --reuid "$user" --regid "$(of_unit Group || echo etcdd)" --groups "$groups" "$@"
 )
 
-# path_of PROGRAM. The package's unit runs the one in /usr/bin, even if PATH leads to another.
+# path_of PROGRAM. The package's unit runs the one in /usr/bin, and the tarball's unit the one in
+# /usr/local/bin, even if PATH leads to another or to none.
 path_of() {
   if [ -e /var/lib/dpkg/info/etcdd.md5sums ] && [ -x "/usr/bin/$1" ] &&
     ! systemctl show --property ExecStart etcdd | grep -q /usr/local/bin/etcdd; then
     echo "/usr/bin/$1"
+  elif [ -x "/usr/local/bin/$1" ]; then
+    echo "/usr/local/bin/$1"
   else
     command -v "$1"
   fi

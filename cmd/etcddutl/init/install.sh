@@ -14,8 +14,6 @@
 #   ETCDD_NO_RESTART=yes       install only the files that a running member reloads
 set -eu
 
-# A tarball's programs go there, and the PATH of sudo may lack it.
-PATH=$PATH:/usr/local/bin
 folder=$(dirname -- "$0")
 package=${1-}
 settings=/etc/default/etcdd
@@ -46,11 +44,14 @@ else
   same() { [ -e "$1" ] && [ -e "$2" ] && [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
 fi
 
-# path_of PROGRAM. The package's unit runs the one in /usr/bin, even if PATH leads to another.
+# path_of PROGRAM. The package's unit runs the one in /usr/bin, and the tarball's unit the one in
+# /usr/local/bin, even if PATH leads to another or to none.
 path_of() {
   if [ -e /var/lib/dpkg/info/etcdd.md5sums ] && [ -x "/usr/bin/$1" ] &&
     ! systemctl show --property ExecStart etcdd | grep -q /usr/local/bin/etcdd; then
     echo "/usr/bin/$1"
+  elif [ -x "/usr/local/bin/$1" ]; then
+    echo "/usr/local/bin/$1"
   else
     command -v "$1"
   fi

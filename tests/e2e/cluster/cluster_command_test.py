@@ -350,9 +350,18 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         # stand-ins for the system's programs are there too, so they get another folder.
         desk.do(f"{TARBALL_FILES} && {PACK} && scp etcdd.tar.gz m1:")
         m1.install_copy("etcdd", os.path.abspath(self.programs()["etcdd"]))
+        m1.do("systemctl restart etcdd")
         m1.do("mkdir /run/system && ln -s /usr/local/bin/* /run/system && rm /run/system/etcdd*")
-        desk.do("ssh m1 env PATH=/run/system:/usr/sbin:/usr/bin sh m1/install.sh etcdd.tar.gz")
+        install = "ssh m1 env PATH=/run/system:/usr/sbin:/usr/bin sh m1/install.sh etcdd.tar.gz"
+        desk.do(install)
         self.assertIn("etcddutl version: ", m1.do("etcddutl version"))
+
+        # A rollback puts back the programs themselves, and not the links that PATH leads to.
+        m1.do("ln -s /usr/local/bin/etcdd /usr/local/bin/etcddutl /run/system")
+        programs = m1.do("sha256sum /usr/local/bin/etcdd*")
+        desk.do(f"cp /bin/false etcdd/etcdd && {PACK} && scp etcdd.tar.gz m1:")
+        self.fails(install, "It runs with its earlier files again")
+        self.assertEqual(m1.do("sha256sum /usr/local/bin/etcdd*"), programs)
         self.assert_value(desk, "greeting", "hello", "https://10.0.0.1:2379")
 
     def test_a_half_installed_machine(self):

@@ -66,6 +66,9 @@ TEST_F(MigrationPlanTest, ALearnerHoldsNothingUp) {
   Expect(true, "Next: stop m1,");
   for (size_t i = 0; i < 3; ++i) Run(i, "3.6.17", true);
   EXPECT_TRUE(PlanNextStep(facts_).can_finish);
+  for (size_t i = 0; i < 3; ++i) Run(i, "3.7.1", true);
+  Expect(true, "etcdctl member promote a2");
+  EXPECT_TRUE(PlanNextStep(facts_).is_done);
 }
 
 TEST_F(MigrationPlanTest, ASingleMemberIsWarned) {
@@ -107,6 +110,19 @@ TEST_F(MigrationPlanTest, TheWayBack) {
   EXPECT_FALSE(PlanStepBack(facts_).may_go_on);
   facts_.members = {facts_.members[1]};
   EXPECT_TRUE(says("m2 has the only vote"));
+}
+
+TEST_F(MigrationPlanTest, ARollbackIsNotDoneWhileItsLastMemberIsALearner) {
+  facts_.members[2].member.is_learner = true;
+  const NextStep step = PlanStepBack(facts_);
+  EXPECT_TRUE(step.may_go_on);
+  EXPECT_FALSE(step.is_done);
+  EXPECT_TRUE(absl::StrContains(step.text, "etcdctl member promote a2")) << step.text;
+  for (const char* end : {"It is done", "All members run etcd"}) {
+    EXPECT_FALSE(absl::StrContains(step.text, end)) << step.text;
+  }
+  facts_.members[2].member.is_learner = false;
+  EXPECT_TRUE(PlanStepBack(facts_).is_done);
 }
 
 TEST_F(MigrationPlanTest, AFeatureLevelEndsTheRollback) {

@@ -210,7 +210,9 @@ NextStep PlanNextStep(const ClusterFacts& cluster) {
   const std::vector<membership::Member> of_etcd = MembersThatRun(cluster, /*etcdd=*/false);
   if (!of_etcd.empty()) return PlanTakeOver(cluster, of_etcd);
   if (LevelOf(cluster) == membership::kOwnLevel) {
-    return {.may_go_on = true, .text = "All members run etcdd. It is done", .is_done = true};
+    return {.may_go_on = true,
+            .text = LearnerNotes(cluster) + "All members run etcdd. It is done",
+            .is_done = true};
   }
   const std::string etcd = absl::StrCat("etcd ", membership::ShortText(LevelOf(cluster)));
   return {true, true,
@@ -226,8 +228,15 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
   if (std::optional<NextStep> doubt = FindDoubt(cluster)) return *std::move(doubt);
   const std::vector<membership::Member> ours = MembersThatRun(cluster, /*etcdd=*/true);
   std::string text = LearnerNotes(cluster);
+  if (ours.empty() && CountVoters(cluster) < std::ssize(cluster.members)) {
+    // Each round adds its member as a learner, and nothing shows whether that one voted before.
+    return {.may_go_on = true,
+            .text = text +
+                    "No member runs etcdd any more. Next: promote each learner that voted before "
+                    "the rollback. Until then, the cluster may not survive the loss of a member"};
+  }
   if (ours.empty()) {
-    return {.may_go_on = true, .text = text + "All members run etcd. It is done", .is_done = true};
+    return {.may_go_on = true, .text = "All members run etcd. It is done", .is_done = true};
   }
   if (HasFeatureLevel(cluster)) {
     return Stop(

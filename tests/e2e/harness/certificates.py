@@ -23,11 +23,11 @@ class Authority:
                  "-days", "2", "-subj", f"/CN={name}", "-keyout", self._key, "-out", self.ca,
                  hours_ago=hours_ago)
 
-    def issue(self, name, names="DNS:localhost,IP:127.0.0.1", hours_ago=0):
+    def issue(self, name, names="DNS:localhost,IP:127.0.0.1", hours_ago=0, subject=None):
         """A certificate for both ends of a connection; returns the paths (certificate, key)."""
         path = os.path.join(self.folder, name)
         _openssl("req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
-                 f"/CN={name}", "-keyout", path + ".key", "-out", path + ".csr")
+                 subject or f"/CN={name}", "-keyout", path + ".key", "-out", path + ".csr")
         with open(path + ".ext", "w", encoding="utf-8") as extensions:
             extensions.write(f"subjectAltName={names}\nextendedKeyUsage=serverAuth,clientAuth\n")
         _openssl("x509", "-req", "-in", path + ".csr", "-CA", self.ca, "-CAkey", self._key,

@@ -157,6 +157,7 @@ class KeyReader {
       const bool is_overruled = row != nullptr && file_->values.Given(row->name);
       const absl::Status status = TakeOldFlag(*old, text, &file_->values);
       if (!status.ok()) return InvalidValue(name, row, text, status);
+      file_->lost_feature.Update(CheckNoFeatureIsLost(*old, text));
       if (is_overruled) {
         Warn(name, absl::StrCat("has no effect: the file also sets its successor, \"",
                                 std::string(row->name), "\". Remove it"));

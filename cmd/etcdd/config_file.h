@@ -31,6 +31,7 @@ struct ConfigFile {
   // client-transport-security.allowed-cn, for which there is no flag.
   std::vector<std::string> client_allowed_cns;
   std::vector<ConfigFileWarning> warnings;
+  absl::Status lost_feature;  // the first that CheckNoFeatureIsLost has found
 };
 
 // `text` is the file's content. Unknown and repeated keys and later documents are ignored, as etcd

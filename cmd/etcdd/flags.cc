@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <optional>
 #include <utility>
+#include <variant>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
@@ -440,6 +441,45 @@ ParsedFlags ParseFlags(const std::vector<std::string>& arguments,
   }
   Conclude(arguments, environment, std::move(values), scanned.words, reads_secrets, &parsed);
   return parsed;
+}
+
+absl::StatusOr<SettingsAsVariables> ReadAsVariables(
+    const std::vector<std::string>& arguments, const std::vector<std::string>& environment,
+    absl::FunctionRef<absl::StatusOr<std::string>(const std::string& path)> read_file) {
+  ScannedLine scanned = ScanLine(arguments);
+  if (!scanned.error.empty()) return Invalid(scanned.error);
+  FlagValues& values = scanned.values;
+  SettingsAsVariables read;
+  if (const std::string path = ConfigPath(values, environment); !path.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(const std::string text, read_file(path));
+    ETCDD_ASSIGN_OR_RETURN(ConfigFile file, ParseConfigFile(text));
+    ETCDD_RETURN_IF_ERROR(file.lost_feature);
+    if (!file.client_allowed_cns.empty()) {
+      return Invalid("client-transport-security.allowed-cn exists only in a config file");
+    }
+    values = std::move(file.values);
+  } else {
+    for (const auto& [old, text] : scanned.old) {
+      ETCDD_RETURN_IF_ERROR(TakeOldFlag(*old, text, &values));
+    }
+    for (const OldFlag& old : OldFlags()) {
+      const std::string text = VariableIn(environment, VariableName(old.name));
+      ETCDD_RETURN_IF_ERROR(CheckNoFeatureIsLost(old, text));
+    }
+    std::vector<Notice> notices;
+    ETCDD_ASSIGN_OR_RETURN(const std::string shadowed,
+                           AddVariables(environment, &values, &notices));
+    if (!shadowed.empty()) return Invalid(shadowed + " and its flag are both set. Remove one");
+    for (const Notice& notice : notices) {
+      if (!notice.is_unknown_variable) continue;
+      read.ignored.push_back(std::get<std::string>(notice.fields.front().value));
+    }
+  }
+  for (const FlagRow& row : AllFlags()) {
+    if (row.support == FlagSupport::kDropped || !values.Given(row.name)) continue;
+    read.variables[VariableName(row.name)] = values.Text(row.name);
+  }
+  return read;
 }
 
 bool Report(const ParsedFlags& parsed) {

@@ -7,9 +7,11 @@
 //
 // Thread-safe: no state.
 
+#include <map>
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/etcdd/flag_values.h"
@@ -49,6 +51,18 @@ struct ParsedFlags {
 // Without `reads_secrets`, the files of secrets need not exist, and the config lacks them.
 ParsedFlags ParseFlags(const std::vector<std::string>& arguments,
                        const std::vector<std::string>& environment, bool reads_secrets = true);
+
+struct SettingsAsVariables {
+  std::map<std::string, std::string> variables;  // under their present names
+  std::vector<std::string> ignored;              // ETCD_* variables that etcdd does not know
+};
+
+// What a server with these arguments and this environment is given, whether by flags, variables or
+// the config file that `read_file` returns. It fails if etcdd would lack something that they ask
+// for, but does not check whether the values fit together.
+absl::StatusOr<SettingsAsVariables> ReadAsVariables(
+    const std::vector<std::string>& arguments, const std::vector<std::string>& environment,
+    absl::FunctionRef<absl::StatusOr<std::string>(const std::string& path)> read_file);
 
 // Sets up the log and writes everything that `parsed` holds to where it belongs. False when the
 // log cannot be written as the config asks, which is reported as well.

@@ -80,6 +80,12 @@ absl::Status CheckHarmless(const OldFlag& old, const std::string& text) {
   return absl::InvalidArgumentError(std::string(old.refusal));
 }
 
+absl::Status CheckNoFeatureIsLost(const OldFlag& old, const std::string& text) {
+  const absl::Status harmless = CheckHarmless(old, text);
+  if (harmless.ok() || old.name == "discovery") return absl::OkStatus();
+  return Invalid(absl::StrCat(std::string(old.name), " is set: ", harmless.message()));
+}
+
 absl::Status TakeOldFlag(const OldFlag& old, const std::string& text, FlagValues* values) {
   if (old.flag.empty()) return absl::OkStatus();
   const FlagRow& row = *FindFlag(old.flag);

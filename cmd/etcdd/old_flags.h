@@ -35,6 +35,9 @@ bool IsSwitch(const OldFlag& old);
 // 3.7, etcdd starts with such a variable or key of a file.
 absl::Status CheckHarmless(const OldFlag& old, const std::string& text);
 
+// The same for a member that has data, which needs no discovery. The error names the setting.
+absl::Status CheckNoFeatureIsLost(const OldFlag& old, const std::string& text);
+
 // Sets what it became, unless that is given as well. The error is why `text` is no value for it.
 absl::Status TakeOldFlag(const OldFlag& old, const std::string& text, FlagValues* values);
 

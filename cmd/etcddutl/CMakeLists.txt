@@ -35,12 +35,12 @@ etcdd_library(
 
 # init. The binary holds the scripts as string literals, which are compiled apart.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS init/install.sh cluster/remote.sh
-  cluster/restore.sh cluster/session.sh)
+  cluster/restore.sh cluster/survey.sh cluster/session.sh)
 file(READ init/install.sh install_script)
 file(CONFIGURE OUTPUT embedded/init_install_script.inc
   CONTENT "R\"script(@install_script@)script\"\n" @ONLY)
 set(remote_script "")
-foreach(part remote restore session)
+foreach(part remote restore survey session)
   file(READ cluster/${part}.sh text)
   string(APPEND remote_script "${text}")
 endforeach()
@@ -51,10 +51,10 @@ etcdd_library(
   NAME etcdd_utl_init
   SOURCES init/actions.cc init/certificates.cc init/directory.cc init/members.cc init/next_steps.cc
     init/settings.cc init/ca_actions.cc init/client_actions.cc init/record.cc init/verify.cc
-    init/membership_log.cc init/scripts.cc init/file_hashes.cc
+    init/membership_log.cc init/scripts.cc init/file_hashes.cc init/adoption.cc
   HEADERS init/actions.h init/certificates.h init/directory.h init/layout.h init/members.h
     init/next_steps.h init/record.h init/settings.h init/membership_log.h init/scripts.h
-    init/file_hashes.h
+    init/file_hashes.h init/adoption.h
   DEPENDS etcdd_config etcdd_tls etcdd_utl OpenSSL::Crypto
   PRIVATE_DEPENDS etcdd_flags etcdd_objects)
 target_include_directories(etcdd_utl_init PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/embedded)
@@ -66,19 +66,30 @@ etcdd_library(NAME etcdd_utl_checked_overview SOURCES doctor/checked_overview.cc
 
 # cluster. The planner stands alone, for its model test.
 etcdd_library(NAME etcdd_utl_cluster_plan SOURCES cluster/last_seen.cc cluster/plan.cc
-  cluster/preconditions.cc cluster/restore_plan.cc
+  cluster/preconditions.cc cluster/restore_plan.cc cluster/switch_plan.cc
   HEADERS cluster/last_seen.h cluster/plan.h cluster/preconditions.h cluster/restore_plan.h
+    cluster/plan_rules.h cluster/switch_plan.h
   PRIVATE_DEPENDS etcdd_base)
+etcdd_library(
+  NAME etcdd_utl_machine
+  SOURCES cluster/machine/file_access.cc cluster/machine/member_files.cc
+    cluster/machine/member_switch.cc cluster/machine/services.cc cluster/machine/switch_record.cc
+  HEADERS cluster/machine/file_access.h cluster/machine/member_files.h
+    cluster/machine/member_switch.h cluster/machine/services.h cluster/machine/switch_record.h
+  DEPENDS etcdd_utl_cluster_plan etcdd_utl_init
+  PRIVATE_DEPENDS etcdd_datadir etcdd_flags etcdd_wal)
 etcdd_library(
   NAME etcdd_utl_cluster
   SOURCES cluster/apply.cc cluster/desired_state.cc cluster/fleet.cc cluster/probe.cc
     cluster/remote_shell.cc cluster/restore.cc cluster/status.cc cluster/package.cc
-    cluster/restore_record.cc cluster/backup_check.cc
+    cluster/restore_record.cc cluster/backup_check.cc cluster/admin_client.cc cluster/adopt.cc
+    cluster/adopted_settings.cc cluster/survey.cc cluster/switch_facts.cc cluster/switch_steps.cc
   HEADERS cluster/commands.h cluster/desired_state.h cluster/fleet.h cluster/probe.h
     cluster/package.h cluster/restore_record.h
-    cluster/remote_shell.h cluster/backup_check.h
-  DEPENDS etcdd_proto etcdd_utl_cluster_plan etcdd_utl_init
-  PRIVATE_DEPENDS etcdd_backup_stream etcdd_client etcdd_datadir etcdd_flags etcdd_membership
+    cluster/remote_shell.h cluster/backup_check.h cluster/admin_client.h cluster/adopted_settings.h
+    cluster/survey.h cluster/switch_facts.h cluster/switch_steps.h
+  DEPENDS etcdd_client etcdd_proto etcdd_utl_cluster_plan etcdd_utl_init etcdd_utl_machine
+  PRIVATE_DEPENDS etcdd_backup_stream etcdd_datadir etcdd_flags etcdd_membership
     etcdd_objects etcdd_replay etcdd_stubs etcdd_utl_checked_overview)
 
 etcdd_binary(NAME etcddutl
@@ -90,7 +101,7 @@ etcdd_binary(NAME etcddutl
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc
     usage/quota.cc usage/rows.cc failover_command.cc undo/lost/lost_writes_command.cc
     init/init_command.cc set_aside_command.cc help.cc restore_command.cc
-    cluster/cluster_command.cc
+    cluster/cluster_command.cc cluster/machine/machine_command.cc
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
     etcdd_member etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport
     etcdd_utl etcdd_flags etcdd_utl_archive etcdd_host etcdd_rocks_backend etcdd_utl_init

@@ -42,7 +42,7 @@ std::vector<Situation> Situations() {
         "cluster restore --time -10m", "resize --members m1=PEER_URL,m2=PEER_URL,m3=PEER_URL",
         "quota set /app/ --bytes 1GiB", "quota list", "quota remove /app/"}},
       {"migrate from etcd",
-       {"migrate-cluster --peer-urls http://10.0.0.1:2380",
+       {"cluster adopt 10.0.0.1", "migrate-cluster --peer-urls http://10.0.0.1:2380",
         "import --data-dir /var/lib/etcd --to /var/lib/etcdd"}},
       {"inspect files", {"audit verify" + settings, "hashkv backup.db", "wal dump" + settings}},
       {"keep scripts for etcdutl working",

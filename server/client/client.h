@@ -118,18 +118,22 @@ class Client {
       Stub stub(channel.grpc());
       const auto stream = (stub.*method)(context);
       stream->Write(request);  // a failure shows at the end of the stream
-      Response response;
-      bool wanted = true;
-      while (wanted && stream->Read(&response)) {
-        answered = true;
-        wanted = take(response, [&stream](const Request& next) { stream->Write(next); });
-      }
-      if (wanted) return stream->Finish();
-      context->TryCancel();
-      while (stream->Read(&response)) {
-      }
-      stream->Finish();
-      return grpc::Status();
+      return ReadAll<Response>(*stream, *context, answered, [&](Response& response) {
+        return take(response, [&stream](const Request& next) { stream->Write(next); });
+      });
+    };
+    return CallAsUser({run, timeout, &answered});
+  }
+
+  // A stream from the server, such as Snapshot. The rest is as for Stream.
+  template <typename Stub, typename Request, typename Response, typename Take>
+  absl::Status Receive(std::unique_ptr<grpc::ClientReader<Response>> (Stub::*method)(
+                           grpc::ClientContext*, const Request&),
+                       const Request& request, absl::Duration timeout, Take take) {
+    bool answered = false;
+    const auto run = [&](const Channel& channel, grpc::ClientContext* context) {
+      Stub stub(channel.grpc());
+      return ReadAll<Response>(*(stub.*method)(context, request), *context, answered, take);
     };
     return CallAsUser({run, timeout, &answered});
   }
@@ -156,6 +160,23 @@ class Client {
   };
 
   Client(const ClientOptions& options, const base::Clock& clock);
+
+  template <typename Response, typename Reader, typename Take>
+  static grpc::Status ReadAll(Reader& stream, grpc::ClientContext& context, bool& answered,
+                              Take take) {
+    Response response;
+    bool wanted = true;
+    while (wanted && stream.Read(&response)) {
+      answered = true;
+      wanted = take(response);
+    }
+    if (wanted) return stream.Finish();
+    context.TryCancel();
+    while (stream.Read(&response)) {
+    }
+    stream.Finish();
+    return {};
+  }
 
   static absl::StatusOr<Endpoint> ParseEndpoint(const std::string& text, bool secure_by_default);
   absl::Status CallAsUser(const Attempt& attempt);

@@ -17,9 +17,11 @@
 #include "cmd/etcddutl/cluster/backup_check.h"
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/fleet.h"
+#include "cmd/etcddutl/cluster/machine/services.h"
 #include "cmd/etcddutl/cluster/package.h"
 #include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/cluster/preconditions.h"
+#include "cmd/etcddutl/cluster/switch_steps.h"
 #include "cmd/etcddutl/init/directory.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/record.h"
@@ -39,18 +41,44 @@ constexpr char kNoEffect[] = "this step has had no lasting effect: ";
 class Applier {
  public:
   Applier(const Options& options, std::string package, const std::string& hash,
-          bool allows_downtime)
+          bool allows_downtime, Goal goal)
       : options_(options),
         package_(std::move(package)),
         hash_(hash),
         package_version_(package_.empty() ? "" : VersionOfPackage(package_)),
-        allows_{allows_downtime, options.ignores_unreachable, options.overwrites},
+        allows_{allows_downtime, options.ignores_unreachable, options.overwrites, goal},
         fleet_(options, /*locks=*/!options.is_dry_run, hash) {}
 
   absl::Status Run() {
+    absl::Status result = TakeSteps();
+    if (result.ok() || !is_full_stop_unconverted_) return result;
+    // No member can go on alone, so the cluster returns to etcd.
+    allows_.goal = Goal::kEtcd;
+    taken_.clear();
+    is_approved_ = true;
+    const absl::Status resumed = TakeSteps();
+    return absl::FailedPreconditionError(absl::StrCat(
+        result.message(), "\n", resumed.ok() ? "All members run etcd again" : resumed.message()));
+  }
+
+ private:
+  using Key = std::tuple<Action, std::string, bool>;
+
+  absl::Status TakeSteps() {
     while (true) {
       ETCDD_ASSIGN_OR_RETURN(const Reading reading, Read());
       const Step step = NextStep(reading.facts, allows_);
+      if (step.action == Action::kDone && allows_.goal == Goal::kEtcd) {
+        if (!is_approved_)
+          Say(has_changed_ ? "All members run etcd" : "All members run etcd. Nothing was changed");
+        return absl::OkStatus();
+      }
+      if (step.action == Action::kDone && has_unchecked_switch_) {
+        const Step last = {Action::kSwitch, reading.facts.machines.front().peer_url, ""};
+        ETCDD_ASSIGN_OR_RETURN(const bool passes, PassesChecks(last, reading));
+        if (!passes) continue;
+        has_unchecked_switch_ = false;
+      }
       if (step.action == Action::kDone) {
         const std::vector<BackupCheck> backups = fleet_.CheckBackups(reading);
         if (AwaitsBackup(backups)) continue;
@@ -63,7 +91,7 @@ class Applier {
       const bool follows_start =
           step.action == Action::kAdmit &&
           approved_.contains(KeyOf({Action::kStart, step.peer_url, step.text}));
-      if (step.IsChange() && !follows_start && !approved_.contains(KeyOf(step))) {
+      if (step.IsChange() && !follows_start && !is_approved_ && !approved_.contains(KeyOf(step))) {
         ETCDD_RETURN_IF_ERROR(Approve(reading));
         if (!options_.yes) continue;  // the answer has taken time
       }
@@ -71,15 +99,14 @@ class Applier {
     }
   }
 
- private:
-  using Key = std::tuple<Action, std::string, bool>;
-
   static Key KeyOf(const Step& step) { return {step.action, step.peer_url, step.loses_quorum}; }
 
   // Adds what only this run knows.
   absl::StatusOr<Reading> Read() {
     ETCDD_ASSIGN_OR_RETURN(Reading reading, fleet_.ReadForRevocations());
     reading.facts.directory_failure = directory_failure_;
+    reading.facts.has_snapshot = has_snapshot_;
+    reading.facts.has_finished = has_finished_;
     for (size_t i = 0; i < reading.hosts.size(); ++i) {
       Machine& m = reading.facts.machines[i];
       if (m.is_removed && !m.IsReached()) unreached_removed_.insert(m.name);
@@ -128,7 +155,33 @@ class Applier {
     return absl::OkStatus();
   }
 
+  // Returns false after a pause.
+  absl::StatusOr<bool> PassesChecks(const Step& step, const Reading& reading) {
+    const Host& host = reading.HostAt(step.peer_url);
+    const auto doubt = CheckBefore(step.action, options_, reading, host);
+    if (!doubt.ok())
+      return absl::FailedPreconditionError(LastLines(std::string(doubt.status().message())));
+    if (!doubt->empty()) {
+      ETCDD_RETURN_IF_ERROR(
+          Wait(step, reading, "the check still says \"" + LastLines(*doubt) + "\""));
+      return false;
+    }
+    // The hashes of a large store take minutes.
+    ETCDD_RETURN_IF_ERROR(fleet_.CheckLocks(reading));
+    return true;
+  }
+
+  absl::Status ChangeMembers(Action action, const Reading& reading, const Host& host) const {
+    if (action == Action::kAdmit) return fleet_.AddLearner(reading, host);
+    return action == Action::kPromote ? fleet_.PromoteLearner(reading, host)
+                                      : fleet_.RemoveMember(reading, host);
+  }
+
   absl::Status Take(const Step& step, const Reading& reading) {
+    if (step.needs_checks) {
+      ETCDD_ASSIGN_OR_RETURN(const bool passes, PassesChecks(step, reading));
+      if (!passes) return absl::OkStatus();
+    }
     SayOnce(step.text);
     if (step.action == Action::kWait) return Wait(step, reading, "it does not serve");
     AssertPreconditions(reading.facts, step, allows_);
@@ -136,10 +189,9 @@ class Applier {
     const bool starts = step.action == Action::kStart || step.action == Action::kRestart;
     // The member has exited after install.sh stopped watching it.
     if (starts && taken_.contains(KeyOf(step))) return fleet_.Failure(host, kNoEffect + step.text);
-    if (step.action == Action::kAdmit || step.action == Action::kRemove) {
-      const absl::Status changed = step.action == Action::kAdmit
-                                       ? fleet_.AddLearner(reading, host)
-                                       : fleet_.RemoveMember(reading, host);
+    if (step.action == Action::kAdmit || step.action == Action::kRemove ||
+        step.action == Action::kPromote) {
+      const absl::Status changed = ChangeMembers(step.action, reading, host);
       // The cluster refuses a change for some seconds after the last one.
       if (!changed.ok())
         return Wait(step, reading,
@@ -156,7 +208,7 @@ class Applier {
       return absl::OkStatus();
     }
     has_changed_ = true;
-    has_started_ |= starts;
+    has_started_ |= starts || step.action > Action::kSnapshot;
     progress_at_ = clock_->Monotonic();
     return absl::OkStatus();
   }
@@ -210,6 +262,7 @@ class Applier {
     if (!taken_.insert(KeyOf(step)).second) {
       return absl::FailedPreconditionError(kNoEffect + step.text);
     }
+    if (step.action > kRestart) return Switch(step, host, reading);
     if (step.action == kTakeRevocations) return fleet_.TakeRevocations(host);
     if (step.action == kRevoke) {
       // A disk that hangs must not delay the other machines for long.
@@ -226,7 +279,31 @@ class Applier {
     return Install(step, host);
   }
 
+  absl::Status Switch(const Step& step, const Host& host, const Reading& reading) {
+    using enum Action;
+    // The operator may have corrected what kept a stopped member from converting.
+    const bool converts = step.action == kStartConversion || step.action == kSwitch;
+    if (step.action == kPrepare || (converts && host.lacks_install)) {
+      ETCDD_RETURN_IF_ERROR(Install(step, host));
+    }
+    absl::Status done = TakeSwitchStep(step.action, options_, reading, host);
+    const Facts& facts = reading.facts;
+    is_full_stop_unconverted_ = !facts.full_stop_cause.empty() &&
+                                absl::IsFailedPrecondition(done) && step.action >= kStopServers &&
+                                step.action <= kSwitch &&
+                                std::ranges::none_of(facts.machines, &Machine::HasEtcdd);
+    has_snapshot_ |= step.action == kSnapshot;
+    has_finished_ |= step.action == kFinish;
+    has_unchecked_switch_ |= step.action == kSwitch;
+    can_go_back_ |= step.action == kSwitch && facts.full_stop_cause.empty() && !step.loses_quorum;
+    return done;
+  }
+
   absl::Status Install(const Step& step, const Host& host) const {
+    if (host.desired.adoption.unit == kEtcddUnit && host.probe.Has("etcdd-data") &&
+        !host.probe.Has(init::kStartedCopy)) {
+      ETCDD_RETURN_IF_ERROR(Call(host, {"keep_found_settings"}));
+    }
     fleet_.Remember(host, &LastSeen::NoteInstall);
     init::Files folder = host.desired.folder;
     std::string& settings = folder[init::kMemberSettings];
@@ -245,6 +322,11 @@ class Applier {
     if (host.probe.NeedsPackage(hash_)) {
       upload = package_.ends_with(".deb") ? "etcdd.deb" : "etcdd.tar.gz";
       ETCDD_RETURN_IF_ERROR(host.shell->Upload(upload, package_));
+    }
+    if (step.action >= Action::kPrepare) {
+      // Nothing restarts, so the script need not ask for the quorum.
+      return Call(host, {"install_member", upload, hash_, values, "ETCDD_START=no",
+                         "ETCDD_BESIDE_ETCD=yes", "ETCDD_ALLOW_DOWNTIME=yes"});
     }
     return Call(host, {"install_member", upload, hash_, values, "ETCDD_START=yes",
                        absl::StrCat("ETCDD_WAIT_SECONDS=", absl::ToInt64Seconds(options_.timeout)),
@@ -269,7 +351,7 @@ class Applier {
     for (size_t i = 0; i < reading.hosts.size() && !options_.is_dry_run; ++i) {
       const Machine& m = reading.facts.machines[i];
       const Host& host = reading.hosts[i];
-      if (!m.is_installed) continue;
+      if (!m.is_installed || reading.desired.is_adopted) continue;
       const std::string present = host.probe.FileText(kIssuedClients);
       init::Record both = reading.desired.record;
       both.AddClients(present);
@@ -359,6 +441,10 @@ class Applier {
       Say(absl::StrCat("Warning: ", m.name, " is a standby, but votes. ", kHowToStopVoting));
       result = "All other steps are done";
     }
+    if (can_go_back_ && !has_finished_) {
+      Say("To go back to etcd, run this command with --back. To make the switch final, use "
+          "--finish");
+    }
     Say(has_changed_ ? result : result + ". Nothing was changed");
     return absl::OkStatus();
   }
@@ -367,7 +453,7 @@ class Applier {
   const std::string package_;
   const std::string hash_;
   const std::string package_version_;
-  const Allowances allows_;
+  Allowances allows_;
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   Fleet fleet_;
   std::set<Key> approved_;
@@ -380,14 +466,22 @@ class Applier {
   std::optional<absl::Duration> backup_awaited_since_;
   bool has_changed_ = false;
   bool has_started_ = false;
+  // For the switch from etcd.
+  bool has_snapshot_ = false;
+  bool has_finished_ = false;
+  bool has_unchecked_switch_ = false;
+  bool can_go_back_ = false;
+  bool is_full_stop_unconverted_ = false;  // a step has failed while no member has etcdd
+  bool is_approved_ = false;               // the steps only undo approved ones
 };
 
 }  // namespace
 
-absl::Status Apply(const Options& options, const std::string& package, bool allows_downtime) {
+absl::Status Apply(const Options& options, const std::string& package, bool allows_downtime,
+                   Goal goal) {
   ETCDD_RETURN_IF_ERROR(CheckPackageIsNotTooOld(package));
   ETCDD_ASSIGN_OR_RETURN(const std::string hash, HashOfPackage(package));
-  return Applier(options, package, hash, allows_downtime).Run();
+  return Applier(options, package, hash, allows_downtime, goal).Run();
 }
 
 }  // namespace etcdd::utl::cluster

@@ -13,7 +13,9 @@
 #include "absl/strings/str_split.h"
 #include "cmd/etcddutl/archive/open_archive.h"
 #include "cmd/etcddutl/cluster/commands.h"
+#include "cmd/etcddutl/cluster/machine/machine_command.h"
 #include "cmd/etcddutl/confirm.h"
+#include "cmd/etcddutl/init/init_command.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::utl {
@@ -26,7 +28,9 @@ struct ClusterFlags {
   std::string timeout = "2m";
   std::string package;
   bool allows_downtime = false;
+  Goal goal = Goal::kEtcdd;
   RestoreTarget target;
+  AdoptRequest adoption;
 };
 
 // ssh would read a leading dash as an option, and may hand the rest to the shell of a proxy.
@@ -77,6 +81,32 @@ void AddTargetFlags(CLI::App& command, RestoreTarget& target) {
                    "Ignore a snapshot's checksum, or the hash that an archive has recorded");
 }
 
+void AddAdoptFlags(CLI::App& command, AdoptRequest& request) {
+  command.add_option("ADDRESS", request.address, "IP address or DNS name of one member's machine")
+      ->required();
+  AddBackupFlags(command, request.cluster);
+  command
+      .add_option("--cacert", request.ca_file,
+                  "CA of the members' certificates (default: the one that they trust)")
+      ->envname("ETCDCTL_CACERT");
+  command
+      .add_option("--cert", request.certificate_file,
+                  "Your client certificate, if the cluster asks for one")
+      ->envname("ETCDCTL_CERT");
+  command.add_option("--key", request.key_file, "Private key of --cert")->envname("ETCDCTL_KEY");
+  command
+      .add_option(
+          "--user", request.user,
+          "NAME:PASSWORD of a user with the role root (default: ask, if the cluster has passwords)")
+      ->envname("ETCDCTL_USER");
+  command.add_option("--password", request.password, "Password; --user then takes only the name")
+      ->envname("ETCDCTL_PASSWORD");
+  command
+      .add_flag("--insecure-skip-tls-verify", request.skips_verification,
+                "Do not verify the members' certificates, as with --auto-tls")
+      ->envname("ETCDCTL_INSECURE_SKIP_TLS_VERIFY");
+}
+
 }  // namespace
 }  // namespace cluster
 
@@ -88,7 +118,8 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
   const auto add = [&](const char* name, const char* help,
                        const std::function<absl::Status(const Options&)>& work) -> CLI::App& {
     CLI::App& command = *top.add_subcommand(name, help);
-    command.add_option("--dir", flags->options.dir, "Directory that `etcddutl init` wrote")
+    command
+        .add_option("--dir", flags->options.dir, "Directory of `etcddutl init` or `cluster adopt`")
         ->capture_default_str();
     command
         .add_option("--ssh-user", flags->options.ssh_user,
@@ -112,14 +143,29 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
     return command;
   };
 
+  cluster::AddAdoptFlags(
+      add("adopt", "Write the directory for a running cluster of etcd, and change nothing",
+          [flags](const Options& options) { return cluster::Adopt(options, flags->adoption); }),
+      flags->adoption);
+
   CLI::App& apply =
       add("apply", "Make the machines match the directory", [flags](const Options& options) {
-        return cluster::Apply(options, flags->package, flags->allows_downtime);
+        return cluster::Apply(options, flags->package, flags->allows_downtime, flags->goal);
       });
   apply.add_option("--package", flags->package, "Install this Debian package or tarball")
       ->check(CLI::ExistingFile.description(""));
   apply.add_flag("--allow-downtime", flags->allows_downtime,
                  "Also restart a voter that the quorum needs, as in a cluster of one or two");
+  apply
+      .add_flag_callback(
+          "--back", [flags] { flags->goal = cluster::Goal::kEtcd; },
+          "In an adopted cluster, replace etcdd with etcd again, member by member")
+      ->excludes("--package");
+  apply
+      .add_flag_callback(
+          "--finish", [flags] { flags->goal = cluster::Goal::kFinished; },
+          "Make the switch from etcd final: raise the cluster version, which ends --back")
+      ->excludes("--back");
   apply.add_flag("--overwrite", flags->options.overwrites,
                  "Replace settings, certificates and secrets that another copy of the directory "
                  "has installed");
@@ -154,6 +200,7 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
         "that it has not failed over");
   }
   restore.get_option("--ignore-unreachable")->needs(aborts);
+  cluster::AddMachineCommand(top, run);
 }
 
 }  // namespace etcdd::utl

@@ -1,6 +1,6 @@
 #pragma once
 
-// `cluster apply`, `cluster status` and `cluster restore` (docs/reference/cluster-command.md).
+// `cluster adopt`, `apply`, `status` and `restore` (docs/reference/cluster-command.md).
 //
 // The calls block, and print to stdout.
 
@@ -11,7 +11,9 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/init/layout.h"
+#include "cmd/etcddutl/init/settings.h"
 
 namespace etcdd::utl::cluster {
 
@@ -26,8 +28,24 @@ struct Options {
   bool overwrites = false;
 };
 
+struct AdoptRequest {
+  std::string address;           // of one member's machine
+  init::ClusterOptions cluster;  // only the backup counts
+  // As for etcdctl. All may be empty.
+  std::string ca_file;
+  std::string certificate_file;
+  std::string key_file;
+  std::string user;
+  std::string password;
+  bool skips_verification = false;
+};
+
+// It changes nothing on the machines.
+absl::Status Adopt(const Options& options, const AdoptRequest& request);
+
 // `package` may be empty.
-absl::Status Apply(const Options& options, const std::string& package, bool allows_downtime);
+absl::Status Apply(const Options& options, const std::string& package, bool allows_downtime,
+                   Goal goal);
 
 // An error also means that something differs or expires soon.
 absl::Status PrintStatus(const Options& options, bool is_json);

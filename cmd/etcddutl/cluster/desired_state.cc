@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/membership_log.h"
@@ -27,12 +28,20 @@ DesiredMember ReadFolder(const init::ClusterDirectory& directory,
   member.name = settings.member.name;
   member.host = settings.member.host.text;
   member.peer_url = settings.config.initial_advertise_peer_urls[0].ToString();
-  member.client_url = settings.config.advertise_client_urls[0].ToString();
+  member.peer_urls = server::UrlTexts(settings.config.initial_advertise_peer_urls);
+  member.client_url = init::UrlForOthers(settings.config.advertise_client_urls).ToString();
   member.is_standby = settings.member.is_standby;
-  for (const char* file : {init::kMemberSettings, init::kCaCertificate, init::kServerCertificate,
-                           init::kServerKey, init::kPeerSecret}) {
-    read(file);
+  read(init::kMemberSettings);
+  if (directory.IsAdopted()) {
+    read(init::kAdoption);
+    member.adoption = init::ParseAdoption(member.folder[init::kAdoption]);
+    if (const auto address = init::ParseHost(member.adoption.address); address.ok())
+      member.host = address->text;
+  } else {
+    for (const char* file : {init::kCaCertificate, init::kServerCertificate, init::kServerKey})
+      read(file);
   }
+  read(init::kPeerSecret);
   for (const char* file : {init::kRevocationList, init::kBackupKey, init::kBackupCredentials}) {
     const std::string path = base::JoinPath(member.name, file);
     if (!directory.Has(path)) continue;
@@ -72,6 +81,21 @@ absl::Status ReadExpiries(const init::ClusterDirectory& directory, DesiredState&
   return absl::OkStatus();
 }
 
+absl::StatusOr<init::Variables> ReadAdmin(const init::ClusterDirectory& directory) {
+  const std::string folder = directory.PathOf(init::kAdminFolder);
+  if (!directory.IsAdopted()) {
+    init::Variables variables;
+    for (const auto& [name, file] : init::kClientFiles)
+      variables[name] = base::JoinPath(folder, file);
+    return variables;
+  }
+  const std::string file = base::JoinPath(init::kAdminFolder, init::kClientSettings);
+  ETCDD_ASSIGN_OR_RETURN(const std::string text, directory.Read(file));
+  auto variables = ParseClientFile(text, folder);
+  if (variables.ok()) return variables;
+  return init::BadInput(directory.PathOf(file), ": ", variables.status().message());
+}
+
 }  // namespace
 
 std::string OtherKeyText(const std::string& name) {
@@ -108,10 +132,12 @@ absl::StatusOr<DesiredState> ReadDesiredState(const init::ClusterDirectory& dire
     member.peer_url = peer_url;
     member.revocation_list = state.members.front().revocation_list;
     member.revoked = state.members.front().revoked;
-    member.client_url =
-        absl::StrCat("https://", host->InUrl(), ":", model.advertise_client_urls[0].port);
+    const server::Url& usual = init::UrlForOthers(model.advertise_client_urls);
+    member.client_url = absl::StrCat(usual.scheme, "://", host->InUrl(), ":", usual.port);
   }
-  ETCDD_RETURN_IF_ERROR(ReadExpiries(directory, state));
+  state.is_adopted = directory.IsAdopted();
+  ETCDD_ASSIGN_OR_RETURN(state.admin, ReadAdmin(directory));
+  if (!state.is_adopted) ETCDD_RETURN_IF_ERROR(ReadExpiries(directory, state));
   return state;
 }
 

@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "cmd/etcddutl/cluster/last_seen.h"
+#include "cmd/etcddutl/init/adoption.h"
 #include "cmd/etcddutl/init/directory.h"
 #include "cmd/etcddutl/init/record.h"
 #include "server/net/tls/tls_files.h"
@@ -20,6 +21,7 @@ struct DesiredMember {
   std::string name;
   std::string host;
   std::string peer_url;
+  std::vector<std::string> peer_urls;  // that one and any others
   std::string client_url;
   bool is_standby = false;
   bool was_added = false;
@@ -27,6 +29,7 @@ struct DesiredMember {
   std::string revocation_list;  // a removed member gets it too, while it may serve
   net::RevokedSerials revoked;
   LastSeen last_seen;
+  init::Adoption adoption;
 
   bool IsRemoved() const { return folder.empty(); }
 };
@@ -50,6 +53,8 @@ struct DesiredState {
   std::vector<CertificateState> certificates;
   init::Record record;
   bool has_ca_key = false;
+  bool is_adopted = false;  // then `record` is empty
+  init::Variables admin;    // the ETCDCTL_* variables with which a run connects
 };
 
 // Says what CertificateState::has_other_key means, and what to do.

@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "cmd/etcdd/flag_values.h"
+#include "cmd/etcddutl/cluster/switch_facts.h"
 #include "cmd/etcddutl/confirm.h"
 #include "cmd/etcddutl/doctor/checked_overview.h"
 #include "cmd/etcddutl/init/certificates.h"
@@ -31,26 +32,6 @@ namespace {
 
 using ClusterStub = etcdserverpb::Cluster::Stub;
 
-const base::Clock& WorkstationClock() {
-  static const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
-  return *clock;
-}
-
-// As the administrator. A member that does not answer delays each reading by a request's timeout,
-// which is that part of --timeout.
-absl::StatusOr<std::unique_ptr<client::Client>> NewClient(const Options& options,
-                                                          std::vector<std::string> endpoints,
-                                                          int timeout_part = 40) {
-  const std::string folder = absl::StrCat(options.dir, "/", init::kAdminFolder, "/");
-  client::ClientOptions client;
-  client.endpoints = std::move(endpoints);
-  client.dial_timeout = client.request_timeout =
-      std::max(options.timeout / timeout_part, absl::Seconds(3));
-  client.tls = {folder + init::kClientCertificate, folder + init::kClientKey,
-                folder + init::kCaCertificate};
-  return client::Client::Make(client, WorkstationClock());
-}
-
 // It prefers the others, since a member that removes itself may not reply.
 std::vector<std::string> ServingEndpoints(const Reading& reading, const Host& last) {
   std::vector<std::string> urls;
@@ -66,8 +47,9 @@ absl::StatusOr<v1::OverviewResponse> AskForDryRuns(const Options& options, const
                                                    const Host& last) {
   // GetCheckedOverview waits for four of these timeouts.
   constexpr int kTimeoutPart = 16;
-  ETCDD_ASSIGN_OR_RETURN(const auto client,
-                         NewClient(options, ServingEndpoints(reading, last), kTimeoutPart));
+  ETCDD_ASSIGN_OR_RETURN(
+      const auto client,
+      NewClient(options, reading.desired.admin, ServingEndpoints(reading, last), kTimeoutPart));
   v1::OverviewResponse overview;
   ETCDD_RETURN_IF_ERROR(GetCheckedOverview(*client, WorkstationClock(), &overview));
   return overview;
@@ -142,15 +124,11 @@ Fleet::Fleet(Options options, bool locks, std::string package_hash)
     : options_(std::move(options)), locks_(locks), package_hash_(std::move(package_hash)) {}
 
 RemoteShell* Fleet::Connect(const DesiredMember& member, const DesiredState& desired) {
-  auto host = options_.ssh_hosts.find(member.host);
   // A removed member's name may belong to another machine by now.
   const bool owns_name = !member.IsRemoved() || std::ranges::count(desired.members, member.name,
                                                                    &DesiredMember::name) == 0;
-  if (host == options_.ssh_hosts.end() && owns_name) host = options_.ssh_hosts.find(member.name);
-  std::string destination = host == options_.ssh_hosts.end() ? member.host : host->second;
-  if (!options_.ssh_user.empty() && destination.find('@') == std::string::npos) {
-    destination = absl::StrCat(options_.ssh_user, "@", destination);
-  }
+  const std::string destination =
+      DestinationOf(options_, owns_name ? member.name : "", member.host);
   std::unique_ptr<RemoteShell>& shell = shells_[destination];
   if (shell != nullptr) return shell.get();
   shell = std::make_unique<RemoteShell>(destination, short_timeout());
@@ -167,9 +145,9 @@ RemoteShell* Fleet::Connect(const DesiredMember& member, const DesiredState& des
   return shell.get();
 }
 
-Fleet::Answer Fleet::Ask(const DesiredMember& member) const {
+Fleet::Answer Fleet::Ask(const DesiredMember& member, const DesiredState& desired) const {
   Answer answer;
-  const auto client = NewClient(options_, {member.client_url});
+  const auto client = NewClient(options_, desired.admin, {member.client_url});
   answer.status = client.status();
   if (!answer.status.ok()) return answer;
   answer.status = (*client)->Call(&etcdserverpb::Maintenance::Stub::Status,
@@ -178,6 +156,9 @@ Fleet::Answer Fleet::Ask(const DesiredMember& member) const {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
   answer.status = (*client)->Call(&ClusterStub::MemberList, request, &answer.list);
+  // etcd 3.4 answers that without a quorum too.
+  if (answer.status.ok() && answer.own.leader() == 0)
+    answer.status = absl::UnavailableError("it has no leader");
   return answer;
 }
 
@@ -196,6 +177,9 @@ absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Obstacles ob
           member.name, " has the machine of another member. Check its address and --ssh-host"));
     }
     reading.hosts.push_back({member, shell, Probe()});
+    if (!shell->status().ok()) continue;
+    ETCDD_ASSIGN_OR_RETURN(reading.hosts.back().desired.client_url,
+                           tunnels_.Reach(options_, member.name, member.host, member.client_url));
   }
   reading.facts.machines.resize(reading.hosts.size());
   answers.resize(reading.hosts.size());
@@ -221,7 +205,12 @@ absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Obstacles ob
     if (output.ok()) {
       host.probe = Probe(*output);
       host.probe.Describe(member, reading.desired, package_hash_, m);
-    } else {
+      if (reading.desired.is_adopted && !m.is_removed) {
+        const absl::Status read = DescribeStage(host, m, !package_hash_.empty(), short_timeout());
+        if (!read.ok()) output = read;
+      }
+    }
+    if (!output.ok()) {
       // What the probe has printed includes the settings, which may have secrets.
       m.fault = host.shell->status().ok() ? "its shell has failed"
                                           : std::string(output.status().message());
@@ -229,7 +218,8 @@ absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Obstacles ob
     if (m.IsReached() && (!m.is_installed || m.service < Service::kStarting)) {
       answers[first + i].status = absl::UnavailableError("no member runs");
     } else {
-      answers[first + i] = Ask(member);
+      answers[first + i] = Ask(host.desired, reading.desired);
+      host.status = answers[first + i].own;
     }
   });
   return absl::OkStatus();
@@ -261,6 +251,10 @@ void Fleet::DescribeCluster(const std::vector<Answer>& answers, Reading& reading
       facts.strangers.push_back(
           ForTerminal(absl::StrCat(listed.name(), "=", absl::StrJoin(listed.peerurls(), ","))));
       continue;
+    }
+    for (const std::string& url : listed.peerurls()) {
+      absl::StrAppend(&reading.listed_members, reading.listed_members.empty() ? "" : ",", m->name,
+                      "=", url);
     }
     m->role = listed.islearner() ? Role::kLearner : Role::kVoter;
     m->leads = listed.id() == newest->own.leader();
@@ -348,6 +342,7 @@ absl::StatusOr<Reading> Fleet::ReadWith(Obstacles obstacles) {
   FindOtherKeys(reading);
   DescribeFailovers(reading);
   DescribeCluster(answers, reading);
+  DescribeSwitch(reading);
   for (const Host& host : reading.hosts) Remember(host, &LastSeen::NoteMatches);
   return reading;
 }
@@ -377,17 +372,33 @@ absl::Status Fleet::CheckLocks(const Reading& reading) const {
 
 absl::Status Fleet::AddLearner(const Reading& reading, const Host& host) const {
   ETCDD_RETURN_IF_ERROR(CheckLocks(reading));
-  ETCDD_ASSIGN_OR_RETURN(const auto client, NewClient(options_, ServingEndpoints(reading, host)));
+  ETCDD_ASSIGN_OR_RETURN(const auto client, NewClient(options_, reading.desired.admin,
+                                                      ServingEndpoints(reading, host)));
   etcdserverpb::MemberAddRequest request;
   request.set_islearner(true);
-  request.add_peerurls(host.desired.peer_url);
+  for (const std::string& url : host.desired.peer_urls) request.add_peerurls(url);
   etcdserverpb::MemberAddResponse response;
   return client->CallOnce(&ClusterStub::MemberAdd, request, &response);
 }
 
+absl::Status Fleet::PromoteLearner(const Reading& reading, const Host& host) const {
+  ETCDD_RETURN_IF_ERROR(CheckLocks(reading));
+  // A follower of etcd passes the request on without its login.
+  const auto leader = std::ranges::find_if(reading.facts.machines, &Machine::leads);
+  if (leader == reading.facts.machines.end()) return absl::UnavailableError("it has no leader");
+  ETCDD_ASSIGN_OR_RETURN(const auto client,
+                         NewClient(options_, reading.desired.admin,
+                                   {reading.HostAt(leader->peer_url).desired.client_url}));
+  etcdserverpb::MemberPromoteRequest request;
+  request.set_id(host.member_id);
+  etcdserverpb::MemberPromoteResponse response;
+  return client->CallOnce(&ClusterStub::MemberPromote, request, &response);
+}
+
 absl::Status Fleet::RemoveMember(const Reading& reading, const Host& host) const {
   ETCDD_RETURN_IF_ERROR(CheckLocks(reading));
-  ETCDD_ASSIGN_OR_RETURN(const auto client, NewClient(options_, ServingEndpoints(reading, host)));
+  ETCDD_ASSIGN_OR_RETURN(const auto client, NewClient(options_, reading.desired.admin,
+                                                      ServingEndpoints(reading, host)));
   etcdserverpb::MemberRemoveRequest request;
   request.set_id(host.member_id);
   etcdserverpb::MemberRemoveResponse response;
@@ -414,7 +425,8 @@ std::vector<BackupCheck> Fleet::CheckBackups(const Reading& reading) const {
 }
 
 bool Fleet::MayHaveUsedAuth(const Reading& reading) const {
-  const auto client = NewClient(options_, ServingEndpoints(reading, reading.hosts.front()));
+  const auto client =
+      NewClient(options_, reading.desired.admin, ServingEndpoints(reading, reading.hosts.front()));
   if (!client.ok()) return true;
   etcdserverpb::AuthStatusResponse response;
   const absl::Status asked = (*client)->Call(&etcdserverpb::Auth::Stub::AuthStatus,

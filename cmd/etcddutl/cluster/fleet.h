@@ -15,14 +15,17 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "cmd/etcddutl/cluster/admin_client.h"
 #include "cmd/etcddutl/cluster/backup_check.h"
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/desired_state.h"
 #include "cmd/etcddutl/cluster/last_seen.h"
+#include "cmd/etcddutl/cluster/machine/switch_record.h"
 #include "cmd/etcddutl/cluster/plan.h"
 #include "cmd/etcddutl/cluster/probe.h"
 #include "cmd/etcddutl/cluster/remote_shell.h"
 #include "cmd/etcddutl/init/directory.h"
+#include "proto/rpc.pb.h"
 
 namespace etcdd::utl::cluster {
 
@@ -32,13 +35,19 @@ struct Host {
   RemoteShell* shell = nullptr;  // never null; the Fleet owns it
   Probe probe;
   uint64_t member_id = 0;  // 0: the cluster does not list it
+  etcdserverpb::StatusResponse status = {};
+  // These three are for a machine that came from etcd.
+  SwitchRecord record = {};       // before its switch, only what etcd is
+  std::string etcd_release = {};  // empty unless etcd runs
+  bool lacks_install = false;     // it has no etcdd yet, and the folder or package has changed
 };
 
 struct Reading {
   DesiredState desired;
   Facts facts;
-  std::vector<Host> hosts;  // in the order of facts.machines
-  int64_t revision = 0;     // the highest that a member has told
+  std::vector<Host> hosts;     // in the order of facts.machines
+  int64_t revision = 0;        // the highest that a member has told
+  std::string listed_members;  // as the value of --initial-cluster, with the directory's names
 
   // Requires: there is one.
   const Host& HostAt(const std::string& peer_url) const;
@@ -68,6 +77,7 @@ class Fleet {
 
   // They ask the members that serve in `reading`.
   absl::Status AddLearner(const Reading& reading, const Host& host) const;
+  absl::Status PromoteLearner(const Reading& reading, const Host& host) const;
   absl::Status RemoveMember(const Reading& reading, const Host& host) const;
   // Lets each member that is settled try its archive, for about short_timeout() at most. The
   // results are in the order of the hosts.
@@ -89,7 +99,7 @@ class Fleet {
 
   absl::StatusOr<Reading> ReadWith(Obstacles obstacles);
   RemoteShell* Connect(const DesiredMember& member, const DesiredState& desired);
-  Answer Ask(const DesiredMember& member) const;
+  Answer Ask(const DesiredMember& member, const DesiredState& desired) const;
   absl::Status Look(const std::vector<DesiredMember>& members, Obstacles obstacles,
                     Reading& reading, std::vector<Answer>& answers);
   static void DescribeCluster(const std::vector<Answer>& answers, Reading& reading);
@@ -99,6 +109,7 @@ class Fleet {
   const std::string package_hash_;
   std::map<std::string, std::unique_ptr<RemoteShell>> shells_;  // by destination
   std::map<const RemoteShell*, std::string> lock_faults_;       // of those without their lock
+  Tunnels tunnels_;
 };
 
 // Calls `work` for each number below `count`, each on a thread of its own.

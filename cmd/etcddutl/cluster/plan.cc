@@ -7,43 +7,17 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/etcddutl/cluster/plan_rules.h"
+#include "cmd/etcddutl/cluster/switch_plan.h"
 
 namespace etcdd::utl::cluster {
 namespace {
-
-using MaybeStep = std::optional<Step>;
 
 constexpr char kUseNewest[] =
     ". Use the newest copy of the directory, or see docs/reference/cluster-command.md. If this is "
     "the newest, its folders may have lost lines of the file membership.log";
 
-int Quorum(int voters) { return voters / 2 + 1; }
-
-bool IsVoter(const Machine& m) { return m.role == Role::kVoter; }
-bool IsRunning(const Machine& m) { return m.service >= Service::kStarting; }
 bool HasOwnData(const Machine& m) { return m.is_installed && m.has_data; }
-// Another run may be restarting a voter whose lock this one does not hold.
-bool IsDependable(const Machine& m) { return IsVoter(m) && m.serves && m.IsReached(); }
-
-// A member that waits without data has no vote, so its restart costs nothing.
-bool NeedsStart(const Machine& m) {
-  return !m.is_installed || !IsRunning(m) ||
-         (m.service == Service::kStarting && !m.has_data && !m.restart_cause.empty());
-}
-
-template <typename... Parts>
-Step Do(Action action, const Machine& m, const Parts&... parts) {
-  Step step = {action, m.peer_url, absl::StrCat(parts...)};
-  if (!step.IsChange()) return step;
-  const bool installs = action == Action::kStart || action == Action::kRestart;
-  absl::StrAppend(&step.text, " (", m.address,
-                  installs && !m.versions.empty() ? ", " + m.versions : "", ")");
-  return step;
-}
-
-Step Unreached(const Machine& m) {
-  return Do(Action::kRefuse, m, "cannot reach ", m.name, ": ", m.fault);
-}
 
 class Planner {
  public:
@@ -65,6 +39,8 @@ class Planner {
   Step Next() const {
     if (const MaybeStep step = Revoke()) return *step;
     const MaybeStep refusal = Refusal();
+    if (const MaybeStep step = refusal ? MaybeStep() : NextSwitchStep(facts_, allows_))
+      return *step;
     if (const MaybeStep step = refusal ? MaybeStep() : UpdateFiles()) return *step;
     std::vector<std::string> failures;
     for (const Machine& m : facts_.machines) {
@@ -80,20 +56,12 @@ class Planner {
     if (const Machine* m = FindUnreached()) return Unreached(*m);
     // A standby that is cut off holds up no other step.
     const Machine* const cut_off = Find(members_, &Machine::IsCutOffStandby);
-    if (cut_off == nullptr) return {};
-    return Do(Action::kWait, *cut_off, "Wait until ", cut_off->name, " serves");
+    if (cut_off != nullptr) return WaitFor(*cut_off);
+    if (allows_.goal != Goal::kFinished || facts_.has_finished) return {};
+    return FinishStep(*members_.back());
   }
 
  private:
-  using Machines = std::vector<const Machine*>;
-
-  template <typename Predicate>
-  static const Machine* Find(const Machines& machines, Predicate holds) {
-    const auto found =
-        std::ranges::find_if(machines, [&](const Machine* m) { return std::invoke(holds, *m); });
-    return found == machines.end() ? nullptr : *found;
-  }
-
   const Machine* FindUnreached() const {
     return Find(members_, [](const Machine& m) { return !m.IsReached(); });
   }
@@ -171,10 +139,6 @@ class Planner {
       if (IsVoter(m) && !m.IsReached()) return Unreached(m);
     }
     return {Action::kRefuse, "", "most voters lack the files of install.sh. Install them with it"};
-  }
-
-  static Step WithoutProgram(const Machine& m) {
-    return Do(Action::kRefuse, m, m.name, " does not have etcdd. Give --package");
   }
 
   static Step Start(const Machine& m) {
@@ -286,36 +250,29 @@ class Planner {
     for (const Machine* m : members_) {
       // Its new settings may be the cure.
       if (m->role != Role::kNone && !m->IsSettled() && !m->leads && !m->restart_cause.empty() &&
-          KeepsQuorumWithout(*m, voters_)) {
+          KeepsQuorumWithout(facts_, *m, voters_)) {
         return Restarting(*m);
       }
     }
     for (const Machine* m : members_) {
       if (m->IsSettled() || (!m->IsReached() && m->role != Role::kNone)) continue;
       if (!m->IsReached()) return Unreached(*m);
-      if (IsRunning(*m)) return Do(Action::kWait, *m, "Wait until ", m->name, " serves");
+      if (IsRunning(*m)) return WaitFor(*m);
       return Do(Action::kRefuse, *m, m->name, " has data, but the cluster does not list it, as ",
                 "after a failover. Replace it as docs/membership.md shows");
     }
     return std::nullopt;
   }
 
-  bool KeepsQuorumWithout(const Machine& m, int voters) const {
-    const auto others = std::ranges::count_if(facts_.machines, [&m](const Machine& other) {
-      return &other != &m && IsDependable(other);
-    });
-    return !IsVoter(m) || others >= Quorum(voters);
-  }
-
   Step Removal(const Machine& m) const {
-    if (KeepsQuorumWithout(m, voters_ - 1)) {
+    if (KeepsQuorumWithout(facts_, m, voters_ - 1)) {
       return IfQuorumIsHeld(Do(Action::kRemove, m, "Remove ", m.name, " from the cluster"));
     }
     const Machine* const unreached = FindUnreached();
     if (unreached != nullptr) return Unreached(*unreached);
     for (const Machine& late : facts_.machines) {
       if (!IsVoter(late) || !IsRunning(late) || late.serves) continue;
-      return Do(Action::kWait, late, "Wait until ", late.name, " serves");
+      return WaitFor(late);
     }
     return Do(Action::kRefuse, m, "the quorum needs ", m.name, ". Start the other voters");
   }
@@ -336,7 +293,7 @@ class Planner {
     if (m.lacks_program) return WithoutProgram(m);
     if (!m.missing_files.empty()) return Do(Action::kRefuse, m, MissingFilesText(m));
     Step step = Do(Action::kRestart, m, "Restart ", m.name, " for ", m.restart_cause);
-    step.loses_quorum = !KeepsQuorumWithout(m, voters_);
+    step.loses_quorum = !KeepsQuorumWithout(facts_, m, voters_);
     if (!step.loses_quorum) return IfQuorumIsHeld(step);
     step.text += ". The cluster is unavailable meanwhile";
     if (allows_.downtime) return IfQuorumIsHeld(step);
@@ -362,16 +319,9 @@ class Planner {
   int serving_ = 0;
 };
 
-void AssumeSettled(Machine& m) {
-  if (m.role != Role::kVoter) m.role = m.is_standby ? Role::kLearner : Role::kVoter;
-  m.service = Service::kReady;
-  m.serves = IsVoter(m);
-  m.has_data = true;
-  m.lacks_leader = false;
-}
-
 void AssumeSuccess(Action action, Machine& m, Facts& facts) {
   using enum Action;
+  if (action > kRestart || !m.HasEtcdd()) return AssumeSwitchSuccess(action, m, facts);
   if (action == kCopyFiles || action == kStart || action == kRestart) {
     m.is_installed = true;
     m.stale_files.clear();

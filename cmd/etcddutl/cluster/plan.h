@@ -14,6 +14,23 @@ namespace etcdd::utl::cluster {
 enum class Service { kStopped, kFailing, kStarting, kReady };
 enum class Role { kNone, kLearner, kVoter };
 
+// How far a machine has come on its way from etcd to etcdd, or back.
+enum class Stage {
+  kEtcdd,     // it has no etcd to go back to
+  kSwitched,  // it has one
+  // The service etcd has the member in the next two.
+  kEtcd,
+  kPrepared,    // etcdd is installed, and cannot start
+  kStopping,    // either server may still run
+  kStopped,     // neither runs, and the data is still etcd's
+  kConverting,  // etcdd may start, and may have converted the data
+  kResuming,    // etcd is about to start on its data
+  // On the way back, etcd joins as a new member.
+  kLeaving,  // etcdd may still run
+  kLeft,     // it is stopped, and the cluster may still list it
+  kRemoved,  // the cluster does not
+};
+
 // A member of the directory, or one that it has removed.
 struct Machine {
   std::string name;
@@ -26,19 +43,21 @@ struct Machine {
   bool was_added = false;  // by `init add`
 
   // What ssh shows. The run holds the lock of each machine that it reaches.
-  std::string fault;          // why it is not reached; the rest of this group is then unknown
-  std::string objection;      // why it must not be changed, such as being of another cluster
-  std::string changes;        // its copy of Facts::changes
-  std::string stale_files;    // those that differ, and that need no restart
-  std::string restart_cause;  // empty: it needs none
-  std::string newer_files;    // those that another copy of the directory has installed
-  std::string missing_files;  // that it cannot use, and that its settings will go on naming
-  std::string versions;       // what a start or restart changes, such as "from 1.3.0 to 1.4.0"
-  Service service = Service::kStopped;
-  bool is_disabled = false;      // it would not start after a reboot
-  bool has_failed_over = false;  // at some time
-  bool is_left_behind = false;   // a failover has removed it, and it has not joined again
-  bool is_installed = false;     // it has this member's settings
+  std::string fault;            // why it is not reached; the rest of this group is then unknown
+  std::string objection;        // why it must not be changed, such as being of another cluster
+  std::string changes;          // its copy of Facts::changes
+  std::string stale_files;      // those that differ, and that need no restart
+  std::string restart_cause;    // empty: it needs none
+  std::string newer_files;      // those that another copy of the directory has installed
+  std::string missing_files;    // that it cannot use, and that its settings will go on naming
+  std::string versions;         // what a start or restart changes, such as "from 1.3.0 to 1.4.0"
+  std::string switch_obstacle;  // why its etcd cannot be replaced
+  Stage stage = Stage::kEtcdd;
+  Service service = Service::kStopped;  // of the server that has the member
+  bool is_disabled = false;             // it would not start after a reboot
+  bool has_failed_over = false;         // at some time
+  bool is_left_behind = false;          // a failover has removed it, and it has not joined again
+  bool is_installed = false;            // it has this member's settings
   bool lacks_program = false;
   bool has_data = false;
   bool has_copied_secrets = false;  // in a home directory
@@ -61,6 +80,7 @@ struct Machine {
   bool leads = false;
 
   bool IsReached() const { return fault.empty(); }
+  bool HasEtcdd() const { return stage <= Stage::kSwitched; }
   bool IsCutOffStandby() const { return role == Role::kLearner && is_standby && lacks_leader; }
   // Whether it has the role that the directory gives it, and works in it.
   bool IsSettled() const;
@@ -76,6 +96,11 @@ struct Facts {
   bool has_quorum = false;
   std::string cluster_fault;           // why no member has answered
   std::vector<std::string> strangers;  // members of the cluster that are not in `machines`
+  // Not empty: why etcd cannot be replaced one member at a time.
+  std::string full_stop_cause;
+  // What this run has done.
+  bool has_snapshot = false;
+  bool has_finished = false;
 };
 
 enum class Action {
@@ -93,6 +118,18 @@ enum class Action {
   kRemove,
   kRetire,
   kRestart,
+  // From etcd to etcdd; switch_plan.h has these.
+  kPrepare,
+  kSnapshot,
+  kStopServers,
+  kStartConversion,
+  kSwitch,  // takes the last two if they are missing, and waits for the converted data
+  kFinish,
+  // Back to etcd, together with kRemove and kAdmit.
+  kResumeEtcd,
+  kLeave,
+  kJoinEtcd,
+  kPromote,
 };
 
 struct Step {
@@ -100,17 +137,21 @@ struct Step {
   std::string peer_url;  // of its machine, if it has one
   std::string text;      // a sentence without its full stop
   bool loses_quorum = false;
+  bool needs_checks = false;  // those of migrate/migration_plan.h must pass just before it
 
   bool IsChange() const { return action > Action::kWait; }
   // If such a step fails, set Machine::failure and go on, so that the other machines get theirs.
   bool ChangesOnlyFiles() const { return IsChange() && action < Action::kStart; }
 };
 
+enum class Goal { kEtcdd, kFinished, kEtcd };
+
 // What the operator has allowed with a flag.
 struct Allowances {
   bool downtime = false;
   bool unreachable = false;  // to start members without a quorum, and without seeing all
   bool overwriting = false;  // of Machine::newer_files
+  Goal goal = Goal::kEtcdd;
 };
 
 // Why members that are stopped stay so.

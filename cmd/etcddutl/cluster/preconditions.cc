@@ -95,18 +95,30 @@ void AssertPreconditions(const Facts& facts, const Step& step, Allowances allows
   ETCDD_CHECK(facts.obstacle.empty() && !FindObjection(facts).has_value());
   switch (step.action) {
     case Action::kStart:  // a member that a failover has removed could create a second cluster
+      ETCDD_CHECK(m.HasEtcdd());
       ETCDD_CHECK(!m.is_removed && !m.awaits_restore && (facts.has_quorum || !m.is_left_behind));
       break;
     case Action::kRestart:
-      ETCDD_CHECK(!m.is_removed && facts.has_quorum);
+      ETCDD_CHECK(!m.is_removed && m.HasEtcdd() && facts.has_quorum);
       ETCDD_CHECK(allows.downtime || OthersHaveQuorum(facts, m, /*is_removal=*/false));
       break;
     case Action::kRemove:
-      ETCDD_CHECK(m.is_removed && facts.has_quorum);
+      ETCDD_CHECK((m.is_removed || m.stage == Stage::kLeft) && facts.has_quorum);
       ETCDD_CHECK(OthersHaveQuorum(facts, m, /*is_removal=*/true));
       break;
     case Action::kRetire:  // deletes the secrets, without which the member cannot start
       ETCDD_CHECK(m.is_removed && (facts.has_quorum ? m.role == Role::kNone : !m.has_data));
+      break;
+    case Action::kSwitch:
+      ETCDD_CHECK(m.stage >= Stage::kPrepared && m.stage <= Stage::kConverting);
+      ETCDD_CHECK(allows.downtime || !m.serves || m.stage == Stage::kConverting ||
+                  OthersHaveQuorum(facts, m, /*is_removal=*/false));
+      break;
+    case Action::kLeave:
+      ETCDD_CHECK(OthersHaveQuorum(facts, m, /*is_removal=*/false));
+      break;
+    case Action::kJoinEtcd:  // sets the data aside
+      ETCDD_CHECK(m.stage == Stage::kRemoved && facts.has_quorum && m.role != Role::kNone);
       break;
     default:
       break;

@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "cmd/etcddutl/cluster/machine/services.h"
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/file_hashes.h"
@@ -30,20 +31,6 @@ namespace {
 
 constexpr char kPresent[] = "settings";
 constexpr const char* kStarted = init::kStartedCopy;
-constexpr const char* kFileVariables[] = {"ETCD_CERT_FILE",
-                                          "ETCD_KEY_FILE",
-                                          "ETCD_TRUSTED_CA_FILE",
-                                          "ETCD_CLIENT_CRL_FILE",
-                                          "ETCD_PEER_CERT_FILE",
-                                          "ETCD_PEER_KEY_FILE",
-                                          "ETCD_PEER_TRUSTED_CA_FILE",
-                                          "ETCD_PEER_CLIENT_CERT_FILE",
-                                          "ETCD_PEER_CLIENT_KEY_FILE",
-                                          "ETCD_PEER_CRL_FILE",
-                                          "ETCD_PEER_TLS_SECRET_FILE",
-                                          "ETCD_JOIN_SECRET_FILE",
-                                          "ETCD_ROOT_PASSWORD_FILE",
-                                          "ETCD_BACKUP_KEY_FILE"};
 
 init::Variables VariablesOf(const std::string& text) { return InstalledVariables(text); }
 
@@ -58,25 +45,15 @@ std::string NamesThatDiffer(const init::Variables& found, const init::Variables&
 
 std::vector<std::string> FilesNamedIn(const std::string& settings) {
   init::Variables variables = VariablesOf(settings);
-  std::vector<std::string> files;
-  const auto add = [&files](absl::string_view prefix, absl::string_view path) {
-    // A relative path depends on the service's working directory.
-    if (absl::StartsWith(path, "/")) files.push_back(absl::StrCat(prefix, path));
-  };
-  for (const char* name : kFileVariables) add("", variables[name]);
-  for (absl::string_view option : absl::StrSplit(variables["ETCD_AUTH_TOKEN"], ',')) {
-    if (absl::ConsumePrefix(&option, "pub-key=") || absl::ConsumePrefix(&option, "priv-key=")) {
-      add("may-be-empty:", option);  // one of the two is enough
-    }
+  std::vector<std::string> files = init::FilesToRead(variables);
+  for (std::string& path : files) {
+    // Of a token's two keys, one is enough.
+    if (absl::StrContains(variables["ETCD_AUTH_TOKEN"], "-key=" + path))
+      path.insert(0, "may-be-empty:");
   }
-  add("written:", variables["ETCD_AUDIT_LOG_PATH"]);
+  const std::string& audit_log = variables["ETCD_AUDIT_LOG_PATH"];
+  if (audit_log.starts_with('/')) files.push_back("written:" + audit_log);
   return files;
-}
-
-Service ServiceOf(const std::string& state, const std::string& substate) {
-  if (substate.starts_with("auto-restart") || state == "failed") return Service::kFailing;
-  if (state == "active") return Service::kReady;
-  return state == "inactive" || state.empty() ? Service::kStopped : Service::kStarting;
 }
 
 }  // namespace
@@ -121,7 +98,7 @@ std::vector<std::string> Probe::Request(const DesiredMember& member) const {
     const std::string value = Setting(variable);
     return value.empty() ? otherwise : value;
   };
-  const std::string data = setting_or("ETCD_DATA_DIR", "/var/lib/etcdd");
+  const std::string data = setting_or("ETCD_DATA_DIR", init::kDefaultDataDir);
   const auto archive = objects::ParseStoreUrl(Setting("ETCD_BACKUP_URL"));
   const bool is_local = archive.ok() && archive->kind == objects::StoreUrl::Kind::kDirectory;
   // Without settings, the package's cluster of one has its metrics on the client port.
@@ -178,11 +155,11 @@ bool Probe::HasUntriedSettings() const {
 
 // A failover changes the bootstrap id, and a member that joins later gets the new one.
 bool Probe::IsLeftBehindBy(const Probe& other, const std::string& peer_url) const {
-  using Stage = server::FailoverRecord::Stage;
+  using Failover = server::FailoverRecord::Stage;
   const auto record =
       server::ParseFailoverRecord(base::WithoutChecksum(other.FileText("failover")).value_or(""));
   if (!record.has_value()) return false;
-  if (record->stage != Stage::kWritten && record->stage != Stage::kClaimed) return false;
+  if (record->stage != Failover::kWritten && record->stage != Failover::kClaimed) return false;
   const auto own =
       membership::ParsePeerIdentity(base::WithoutChecksum(FileText("bootstrap")).value_or(""));
   if (own.has_value() && own->bootstrap.known()) {
@@ -211,7 +188,9 @@ std::string Probe::NewerFiles(const DesiredMember& member) const {
   std::vector<std::string> files = member.last_seen.InstalledByOthers(Hashes(), HashesOf(member));
   // A certificate shows its age itself.
   const auto present = init::CertificateFromPem(FileText(init::kServerCertificate));
-  const auto offered = init::CertificateFromPem(member.folder.at(init::kServerCertificate));
+  const auto in_folder = member.folder.find(init::kServerCertificate);
+  const auto offered =
+      init::CertificateFromPem(in_folder == member.folder.end() ? "" : in_folder->second);
   if (present.ok() && offered.ok()) {
     const auto stays = [&](const init::Host& host) {
       return std::ranges::count(offered->hosts, host.text, &init::Host::text) > 0;
@@ -309,6 +288,7 @@ std::string Probe::RestartCause(const DesiredMember& member,
 
 void Probe::DescribeRevocations(const DesiredMember& member, const DesiredState& desired,
                                 Machine& m) const {
+  if (desired.is_adopted) return;
   const net::RevokedSerials present = init::SerialsInList(FileText(init::kRevocationList));
   m.has_more_revocations = !std::ranges::includes(member.revoked, present);
   m.lacks_revocations = Has(kStarted) && !std::ranges::includes(present, member.revoked);
@@ -330,6 +310,9 @@ void Probe::Describe(const DesiredMember& member, const DesiredState& desired,
     init::Variables variables = VariablesOf(FileText(copy));
     has_settings |= !variables.empty();
     has_token |= variables["ETCD_INITIAL_CLUSTER_TOKEN"] == desired.token;
+    // A member that had migrated by hand gets the token with its first restart.
+    has_token |= !variables.empty() && init::HashOfText(init::PlainSettingsText(FileText(copy))) ==
+                                           member.adoption.settings_hash;
     has_url |= variables["ETCD_INITIAL_ADVERTISE_PEER_URLS"].starts_with(member.peer_url);
   }
   if (member.IsRemoved()) {

@@ -1,6 +1,6 @@
 #!/bin/sh
-# What `etcddutl cluster` runs on a machine. A shell of root reads this text, restore.sh and
-# session.sh from ssh, and then one request at a time.
+# What `etcddutl cluster` runs on a machine. A shell of root reads this text, restore.sh,
+# survey.sh and session.sh from ssh, and then one request at a time.
 
 PATH=$PATH:/usr/local/bin
 export LC_ALL=C TZ=UTC0
@@ -109,6 +109,7 @@ probe() {
     [ "$(sha256sum <"$running")" = "$(sha256sum <"${path% (deleted)}")" ] || echo new-program
   sed -n "s/^\([0-9a-f]*\) $(program_stamp)\$/package \1/p" $package_record
   ls "$3"/*.wal >/dev/null && echo data
+  [ ! -e "$2/member/etcdd.version" ] || echo etcdd-data
   for file in failover bootstrap; do
     path=$2/member/snap/etcdd.$file
     [ ! -e "$path" ] || echo "$file $(base64 -w 0 "$path")"
@@ -164,6 +165,17 @@ install_member() {
   env "$@" sh $folder/install.sh ${package:+"$uploads/$package"}
   [ -z "$package" ] || echo "$hash $(program_stamp)" >$package_record
   rm -rf $folder
+}
+
+# The settings that `cluster adopt` has found become those to which install.sh rolls back.
+keep_found_settings() {
+  install -d -m 755 /etc/etcdd
+  for copy in /etc/etcdd/.installed.env /etc/etcdd/.started.env; do
+    install -m 640 -o root -g etcdd $settings $copy.new
+    sync $copy.new
+    mv -f $copy.new $copy
+  done
+  sync /etc/etcdd
 }
 
 # revoke LIST. It needs neither the settings nor a program of etcdd.

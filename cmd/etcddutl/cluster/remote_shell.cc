@@ -52,8 +52,8 @@ std::string RequestLine(const std::vector<std::string>& words) {
 
 }  // namespace
 
-RemoteShell::RemoteShell(std::string destination, absl::Duration timeout)
-    : destination_(std::move(destination)), timeout_(timeout) {
+RemoteShell::RemoteShell(std::string destination, absl::Duration timeout, std::string forwarding)
+    : destination_(std::move(destination)), timeout_(timeout), forwarding_(std::move(forwarding)) {
   status_ = LogIn();
   // It may still ask a question, and would take the answer that is meant for the next machine.
   if (!status_.ok()) EndSsh(/*grace=*/absl::Seconds(1));
@@ -94,9 +94,12 @@ absl::Status RemoteShell::LogIn() {
     for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
       posix_spawn_file_actions_adddup2(&actions, theirs.get(), fd);
     }
-    const char* words[] = {"ssh", destination_.c_str(), kRootShell, nullptr};
+    std::vector<const char*> words = {"ssh", destination_.c_str(), kRootShell, nullptr};
+    if (!forwarding_.empty()) {
+      words.insert(words.begin() + 1, {"-oExitOnForwardFailure=yes", "-L", forwarding_.c_str()});
+    }
     const int error =
-        posix_spawnp(&ssh_, "ssh", &actions, nullptr, const_cast<char**>(words), environ);
+        posix_spawnp(&ssh_, "ssh", &actions, nullptr, const_cast<char**>(words.data()), environ);
     posix_spawn_file_actions_destroy(&actions);
     if (error != 0) {
       ssh_ = 0;

@@ -33,7 +33,8 @@ class RemoteShell {
  public:
   // `destination` is [USER@]HOST. A login, and each piece of a file, may take `timeout`. If the
   // login fails, so does the first call.
-  RemoteShell(std::string destination, absl::Duration timeout);
+  // `forwarding` is empty, or the argument of ssh's -L.
+  RemoteShell(std::string destination, absl::Duration timeout, std::string forwarding = "");
   // The machine completes a call that is under way, and then releases its lock.
   ~RemoteShell();
   RemoteShell(const RemoteShell&) = delete;
@@ -66,6 +67,7 @@ class RemoteShell {
 
   const std::string destination_;
   const absl::Duration timeout_;
+  const std::string forwarding_;
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   std::optional<base::Descriptor> socket_;  // the input and both outputs of ssh
   pid_t ssh_ = 0;                           // 0: it does not run

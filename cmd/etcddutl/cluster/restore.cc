@@ -152,6 +152,16 @@ class Restorer {
     if (const auto objection = FindObjection(reading_.facts)) {
       return absl::FailedPreconditionError(*objection);
     }
+    for (size_t i = 0; i < reading_.hosts.size() && reading_.desired.is_adopted; ++i) {
+      const Machine& m = reading_.facts.machines[i];
+      const bool is_taken_over =
+          !m.has_data || m.is_removed || reading_.hosts[i].probe.Has("hash:adopted.env");
+      if (m.HasEtcdd() && is_taken_over) continue;
+      return absl::FailedPreconditionError(
+          absl::StrCat(m.name,
+                       " has not switched to this directory. Run `etcddutl cluster apply` first, "
+                       "or restore by hand (docs/reference/by-hand.md)"));
+    }
     const std::string members_flag = "--initial-cluster=" + reading_.desired.initial_cluster;
     if (run_.members_flag.empty()) run_.members_flag = members_flag;
     if (run_.members_flag != members_flag) {

@@ -35,6 +35,11 @@ std::vector<std::string> DifferencesOf(const Machine& m, const Facts& facts, con
   }
   if (!m.IsReached()) return {m.fault};
   if (!m.objection.empty()) return {"its machine " + m.objection};
+  if (!m.switch_obstacle.empty()) return {"runs etcd, and cannot switch: " + m.switch_obstacle};
+  if (m.stage == Stage::kEtcd || m.stage == Stage::kPrepared) {
+    return {m.service >= Service::kStarting ? "runs etcd" : "has etcd, which is stopped"};
+  }
+  if (!m.HasEtcdd()) return {"has an unfinished switch between etcd and etcdd"};
   if (!m.is_installed) return {"is not installed"};
   std::vector<std::string> all;
   if (!m.IsSettled())
@@ -92,7 +97,10 @@ absl::Status PrintStatus(const Options& options, bool is_json) {
   }
 
   constexpr char kCertificateRow[] = "%-33s %-25s %s\n";
-  text += "\n" + absl::StrFormat(kCertificateRow, "CERTIFICATE", "EXPIRES", "STATE");
+  text +=
+      reading.desired.is_adopted
+          ? "\nThe certificates are your own. `etcddutl doctor` warns before a member's expires.\n"
+          : "\n" + absl::StrFormat(kCertificateRow, "CERTIFICATE", "EXPIRES", "STATE");
   const absl::Time now = base::NewSystemClock()->Wall();
   std::vector<std::string> certificates;
   for (const CertificateState& each : reading.desired.certificates) {

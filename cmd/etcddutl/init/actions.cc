@@ -3,12 +3,15 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/init/adoption.h"
 #include "cmd/etcddutl/init/certificates.h"
 #include "cmd/etcddutl/init/directory.h"
+#include "cmd/etcddutl/init/file_hashes.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/membership_log.h"
 #include "cmd/etcddutl/init/next_steps.h"
 #include "cmd/etcddutl/init/record.h"
+#include "cmd/etcddutl/init/scripts.h"
 #include "server/base/file_system.h"
 #include "server/base/status_macros.h"
 
@@ -17,24 +20,6 @@ namespace {
 
 constexpr size_t kSecretBytes = 32;
 constexpr size_t kTokenBytes = 16;
-
-absl::StatusOr<Files> NewSharedSecrets(const ClusterOptions& options) {
-  Files files;
-  ETCDD_ASSIGN_OR_RETURN(files[kPeerSecret], RandomHex(kSecretBytes));
-  if (!options.backup_url.empty()) {
-    ETCDD_ASSIGN_OR_RETURN(files[kBackupKey], RandomHex(kSecretBytes));
-  }
-  for (auto& [name, secret] : files) secret += '\n';
-  if (options.backup_credentials_file.empty()) return files;
-  const auto text = base::ReadFile(*base::NewPosixFileSystem(), options.backup_credentials_file);
-  if (!text.ok() || text->find('[') == std::string::npos) {
-    return BadInput("--backup-credentials-file: ",
-                    text.ok() ? "the file has no profile" : text.status().message(),
-                    ". Give a regular file in the format of ~/.aws/credentials");
-  }
-  files[kBackupCredentials] = *text;
-  return files;
-}
 
 absl::StatusOr<KeyPair> IssueForMember(const Request& request, const CertificateAuthority& ca,
                                        const Member& member, std::vector<Host> hosts = {}) {
@@ -96,7 +81,49 @@ absl::Status UpdateLists(const ClusterDirectory& directory,
   return directory.Replace(files);
 }
 
+absl::StatusOr<std::string> AddToAdopted(const Request& request, const ClusterDirectory& directory,
+                                         const Member& added) {
+  if (!request.sans.empty()) {
+    return BadInput("this cluster was adopted, so --san has no effect. Name that address in the ",
+                    "certificate from your own CA");
+  }
+  std::vector<MemberSettings> cluster = directory.members();
+  ETCDD_ASSIGN_OR_RETURN(const MemberSettings settings, SettingsBesideAdopted(added, cluster));
+  cluster.push_back(settings);
+  ETCDD_ASSIGN_OR_RETURN(Files folder, directory.ReadSharedFiles());
+  ETCDD_ASSIGN_OR_RETURN(const std::string log, ReadMembershipLog(directory));
+  folder[kMembershipLog] = WithChange(log, {true, added.name}, PeerUrlOf(settings));
+  ETCDD_RETURN_IF_ERROR(UpdateLists(directory, cluster, added.name, folder[kMembershipLog]));
+  folder[kAdoption] = AdoptionText({});
+  folder[kMemberSettings] = MemberSettingsText(settings);
+  folder[kInstallScript] = InstallScript();
+  folder[kLastSeen] = NewLastSeen(folder) + directory.LastSeenOfRemoved(added.name);
+  ETCDD_RETURN_IF_ERROR(CreateFolder(directory.PathOf(added.name), folder));
+  std::vector<std::string> own_files = FilesToRead(settings.variables);
+  for (const auto& [file, content] : folder) std::erase(own_files, Installed(file.c_str()));
+  return StepsAfterAdd(request.dir, added.name, MembersOf(cluster), /*is_rotating=*/false,
+                       own_files);
+}
+
 }  // namespace
+
+absl::StatusOr<Files> NewSharedSecrets(const ClusterOptions& options) {
+  Files files;
+  ETCDD_ASSIGN_OR_RETURN(files[kPeerSecret], RandomHex(kSecretBytes));
+  if (!options.backup_url.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(files[kBackupKey], RandomHex(kSecretBytes));
+  }
+  for (auto& [name, secret] : files) secret += '\n';
+  if (options.backup_credentials_file.empty()) return files;
+  const auto text = base::ReadFile(*base::NewPosixFileSystem(), options.backup_credentials_file);
+  if (!text.ok() || text->find('[') == std::string::npos) {
+    return BadInput("--backup-credentials-file: ",
+                    text.ok() ? "the file has no profile" : text.status().message(),
+                    ". Give a regular file in the format of ~/.aws/credentials");
+  }
+  files[kBackupCredentials] = *text;
+  return files;
+}
 
 absl::StatusOr<std::string> CreateCluster(const Request& request) {
   ETCDD_ASSIGN_OR_RETURN(const std::vector<Member> members, ParseMembers(request.members));
@@ -137,6 +164,7 @@ absl::StatusOr<std::string> AddMember(const Request& request) {
   std::vector<Member> members = MembersOf(directory.members());
   members.push_back(added);
   ETCDD_RETURN_IF_ERROR(CheckCluster(members));
+  if (directory.IsAdopted()) return AddToAdopted(request, directory, added);
 
   std::vector<MemberSettings> cluster = directory.members();
   ETCDD_ASSIGN_OR_RETURN(cluster.emplace_back(), AddedMemberSettings(added, directory.members()));

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "cmd/etcddutl/init/directory.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/members.h"
 #include "cmd/etcddutl/init/settings.h"
@@ -27,6 +28,9 @@ struct Request {
   bool prints_values = false;     // VerifyFolder returns ValuesForScript
   std::vector<std::string> only;  // the folders to renew; empty means all
 };
+
+// The files that all members of a new directory share, without those of the CA.
+absl::StatusOr<Files> NewSharedSecrets(const ClusterOptions& options);
 
 absl::StatusOr<std::string> CreateCluster(const Request& request);
 absl::StatusOr<std::string> AddMember(const Request& request);

@@ -147,7 +147,11 @@ absl::Status DropOldCa(const ClusterDirectory& directory, const Selection& selec
 
 absl::StatusOr<std::string> RenewCertificates(const Request& request) {
   ETCDD_ASSIGN_OR_RETURN(const std::vector<Host> sans, ParseSans(request.sans));
-  ETCDD_ASSIGN_OR_RETURN(const auto directory, ClusterDirectory::Open(request.dir));
+  ETCDD_ASSIGN_OR_RETURN(
+      const auto directory,
+      ClusterDirectory::OpenWithCa(
+          request.dir,
+          "Renew them with it, and put them in place of the files that the settings name"));
   ETCDD_ASSIGN_OR_RETURN(Record record, Record::Load(directory));
   ETCDD_ASSIGN_OR_RETURN(const Selection selection, Select(directory, record, request.only));
   if (!sans.empty() && !selection.recipients.has_members) {
@@ -172,7 +176,11 @@ absl::StatusOr<std::string> RenewCertificates(const Request& request) {
 }
 
 absl::StatusOr<std::string> RotateCa(const Request& request) {
-  ETCDD_ASSIGN_OR_RETURN(const auto directory, ClusterDirectory::Open(request.dir));
+  ETCDD_ASSIGN_OR_RETURN(
+      const auto directory,
+      ClusterDirectory::OpenWithCa(request.dir,
+                                   "To replace it, first let members and clients trust both CAs, "
+                                   "and then replace each certificate"));
   ETCDD_RETURN_IF_ERROR(directory.CheckNoFolderIsMissing());
   ETCDD_ASSIGN_OR_RETURN(Record record, Record::Load(directory));
   ETCDD_ASSIGN_OR_RETURN(const Selection selection, Select(directory, record));
@@ -194,7 +202,11 @@ absl::StatusOr<std::string> RotateCa(const Request& request) {
 absl::StatusOr<std::string> RebuildDirectory(const Request& request) {
   std::string steps;
   {  // AddClient takes the directory's lock itself.
-    ETCDD_ASSIGN_OR_RETURN(const auto directory, ClusterDirectory::Open(request.dir));
+    ETCDD_ASSIGN_OR_RETURN(
+        const auto directory,
+        ClusterDirectory::OpenWithCa(
+            request.dir,
+            "If the directory is damaged, move it away and run `etcddutl cluster adopt` again"));
     if (CertificateAuthority::Load(directory.PathOf(kCaFolder)).ok()) {
       return BadInput(request.dir, " has its CA, and needs no rebuild. To replace the CA, see ",
                       "`etcddutl init rotate --help`");

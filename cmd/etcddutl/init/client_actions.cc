@@ -51,7 +51,9 @@ absl::StatusOr<bool> KnowsAll(const ClusterDirectory& directory, const Record& r
 absl::StatusOr<std::string> AddClient(const Request& request) {
   const std::string& name = request.name;
   ETCDD_RETURN_IF_ERROR(CheckClientName(name));
-  ETCDD_ASSIGN_OR_RETURN(const auto directory, ClusterDirectory::Open(request.dir));
+  ETCDD_ASSIGN_OR_RETURN(
+      const auto directory,
+      ClusterDirectory::OpenWithCa(request.dir, "Issue the client's certificate with it"));
   ETCDD_ASSIGN_OR_RETURN(Record record, Record::Load(directory));
   const auto old = ReadCertificate(directory.PathOf(base::JoinPath(name, kClientCertificate)));
   const bool is_revoked = old.ok() && record.IsKeyRevoked(*old);
@@ -75,7 +77,11 @@ absl::StatusOr<std::string> AddClient(const Request& request) {
 absl::StatusOr<std::string> RevokeClient(const Request& request) {
   const std::string& name = request.name;
   ETCDD_RETURN_IF_ERROR(CheckClientName(name));
-  ETCDD_ASSIGN_OR_RETURN(const auto directory, ClusterDirectory::Open(request.dir));
+  ETCDD_ASSIGN_OR_RETURN(
+      const auto directory,
+      ClusterDirectory::OpenWithCa(
+          request.dir,
+          "Revoke the certificate with it, and name its list in ETCD_CLIENT_CRL_FILE"));
   ETCDD_RETURN_IF_ERROR(directory.CheckNoFolderIsMissing());
   ETCDD_ASSIGN_OR_RETURN(Record record, Record::Load(directory));
   ETCDD_ASSIGN_OR_RETURN(const Files settings, SettingsWithList(directory, record));

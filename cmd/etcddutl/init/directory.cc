@@ -64,10 +64,11 @@ Files CaFolder(const KeyPair& pair) {
 
 Files ClientFolder(const KeyPair& pair, const std::string& ca_certificate,
                    const std::vector<MemberSettings>& cluster) {
-  return {{kCaCertificate, ca_certificate},
-          {kClientCertificate, pair.certificate.pem},
-          {kClientKey, pair.key},
-          {kClientSettings, ClientSettingsText(EndpointsOf(cluster))}};
+  Files files = {{kCaCertificate, ca_certificate},
+                 {kClientCertificate, pair.certificate.pem},
+                 {kClientKey, pair.key}};
+  files[kClientSettings] = ClientSettingsText(EndpointsOf(cluster), files);
+  return files;
 }
 
 Files MemberFolder(const KeyPair& pair, const MemberSettings& settings, Files files) {
@@ -104,6 +105,14 @@ absl::StatusOr<ClusterDirectory> ClusterDirectory::Open(const std::string& path)
   auto directory = OpenPartly(path, fault);
   ETCDD_RETURN_IF_ERROR(fault);
   return directory;
+}
+
+absl::StatusOr<ClusterDirectory> ClusterDirectory::OpenWithCa(const std::string& path,
+                                                              const char* instead) {
+  auto directory = Open(path);
+  if (!directory.ok() || !directory->IsAdopted()) return directory;
+  return BadInput("this cluster was adopted, so its certificates come from your own CA. ", instead,
+                  ". See docs/reference/migration-rules.md");
 }
 
 absl::StatusOr<ClusterDirectory> ClusterDirectory::OpenPartly(const std::string& path,
@@ -177,6 +186,12 @@ absl::Status ClusterDirectory::CheckNoFolderIsMissing() const {
                   "folder back, or run `etcddutl init add` or `etcddutl init remove` for it");
 }
 
+bool ClusterDirectory::IsAdopted() const {
+  return std::ranges::any_of(members_, [this](const MemberSettings& each) {
+    return Has(base::JoinPath(each.member.name, kAdoption));
+  });
+}
+
 bool ClusterDirectory::IsRotating() const { return Has(kNextCaPath); }
 
 absl::StatusOr<CertificateAuthority> ClusterDirectory::NewestCa() const {
@@ -210,7 +225,8 @@ absl::StatusOr<std::string> ClusterDirectory::Read(const std::string& relative) 
 }
 
 absl::StatusOr<Files> ClusterDirectory::ReadSharedFiles() const {
-  Files files = {{kCaCertificate, ""}, {kPeerSecret, ""}};
+  Files files = {{kPeerSecret, ""}};
+  if (!IsAdopted()) files[kCaCertificate] = "";
   for (const MemberSettings& each : members_) {
     for (const char* file : {kBackupKey, kBackupCredentials}) {
       if (Disk().Exists(PathOf(base::JoinPath(each.member.name, file)))) files.emplace(file, "");

@@ -45,6 +45,8 @@ class ClusterDirectory {
  public:
   // Locks the directory for the object's lifetime, and reads the members' settings.
   static absl::StatusOr<ClusterDirectory> Open(const std::string& path);
+  // Like Open, but fails for an adopted directory. The error ends with `instead`, a sentence.
+  static absl::StatusOr<ClusterDirectory> OpenWithCa(const std::string& path, const char* instead);
   // Like Open, but gives `fault` the first error in a member's settings. It keeps only the name and
   // addresses of such a member, or leaves it out. Change only revocations through the result.
   static absl::StatusOr<ClusterDirectory> OpenPartly(const std::string& path, absl::Status& fault);
@@ -57,6 +59,8 @@ class ClusterDirectory {
   std::map<std::string, std::vector<server::Url>> MembersWithoutFolder() const;
   absl::Status CheckNoFolderIsMissing() const;
 
+  // Whether `cluster adopt` has written it. Then it has no CA.
+  bool IsAdopted() const;
   bool IsRotating() const;
   // The CA for new certificates. During a rotation, it fails unless the members' folders trust it.
   absl::StatusOr<CertificateAuthority> NewestCa() const;

@@ -68,17 +68,7 @@ void AddMemberArguments(CLI::App& command, Request& request) {
 }
 
 void AddClusterOptions(CLI::App& command, ClusterOptions& options) {
-  const auto has_value = [](const std::string& text) -> std::string {
-    return text.empty() ? "the value is empty. Give one, or leave out the flag" : "";
-  };
-  command
-      .add_option("--backup-url", options.backup_url,
-                  "Back up to s3://BUCKET/PREFIX or file:///PATH, encrypted with a new key")
-      ->check(has_value);
-  command
-      .add_option("--backup-credentials-file", options.backup_credentials_file,
-                  "Give the members these S3 credentials, in the format of ~/.aws/credentials")
-      ->check(has_value);
+  AddBackupFlags(command, options);
   AddNumber(command, "--client-port", options.client_port, kPortMax, "Port for clients");
   AddNumber(command, "--peer-port", options.peer_port, kPortMax, "Port for the other members");
   AddRepeated(command, "--set", "VARIABLE=VALUE", options.assignments,
@@ -114,6 +104,20 @@ absl::Status RunAction(Action action, Request request) {
 
 }  // namespace
 }  // namespace init
+
+void AddBackupFlags(CLI::App& command, init::ClusterOptions& options) {
+  const auto has_value = [](const std::string& text) -> std::string {
+    return text.empty() ? "the value is empty. Give one, or leave out the flag" : "";
+  };
+  command
+      .add_option("--backup-url", options.backup_url,
+                  "Back up to s3://BUCKET/PREFIX or file:///PATH, encrypted with a new key")
+      ->check(has_value);
+  command
+      .add_option("--backup-credentials-file", options.backup_credentials_file,
+                  "Give the members these S3 credentials, in the format of ~/.aws/credentials")
+      ->check(has_value);
+}
 
 void AddInitCommands(CLI::App& app, std::function<absl::Status()>& run) {
   const auto request = std::make_shared<init::Request>();

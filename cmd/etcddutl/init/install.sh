@@ -12,6 +12,7 @@
 #   ETCDD_START=yes            also start a member that was stopped
 #   ETCDD_START=no             leave a member that does not run stopped and disabled, even a new one
 #   ETCDD_NO_RESTART=yes       install only the files that a running member reloads
+#   ETCDD_BESIDE_ETCD=yes      with ETCDD_START=no: install although this machine runs etcd
 set -eu
 
 folder=$(dirname -- "$0")
@@ -27,7 +28,8 @@ units=/etc/systemd/system
 # `etcddutl cluster` leaves this drop-in when it stops a member.
 start_guard=$units/etcdd.service.d/start-only-if-enabled.conf
 secrets='peer.secret backup.key'
-reloaded_files='backup.credentials ca.crt clients.crl membership.log server.key server.crt'
+reloaded_files='adopted.env backup.credentials ca.crt clients.crl membership.log server.key
+  server.crt'
 wait_seconds=${ETCDD_WAIT_SECONDS:-60}
 # A member that did not serve may need the others first. This is only the time to see it exit.
 watch_seconds=2
@@ -143,7 +145,14 @@ check_lines() {
     "a comment after a value. Write only VARIABLE=VALUE."
 }
 
-verify_folder() { (check_tool) && run_tool init verify --dir "$folder"; }
+# Such a member has the operator's own certificates, outside of the folder.
+is_adopted() { [ -e "$folder/adopted.env" ]; }
+
+verify_folder() {
+  (check_tool) || return
+  ! is_adopted || run_tool cluster machine allow --settings "$folder/etcdd.env" || return
+  run_tool init verify --dir "$folder"
+}
 
 check_address() {
   address=$(setting ETCD_LISTEN_PEER_URLS | sed 's|,.*||; s|.*//||; s|:[0-9]*$||' | tr -d '[]')
@@ -540,7 +549,9 @@ elif ! $had_service; then
 else
   check_tool
 fi
-check_files etcdd.env ca.crt server.crt server.key peer.secret
+check_files etcdd.env
+is_adopted || check_files ca.crt server.crt server.key
+check_files peer.secret
 read_values
 check_backup_files
 name=$(setting ETCD_NAME)
@@ -560,8 +571,10 @@ fi
 check_nothing_is_lost
 check_folder_is_not_older
 check_kind_of_package
-[ -e $started ] || check_no_etcd_runs
-[ -e $started ] || check_ports_are_free
+if [ ! -e $started ] && [ "${ETCDD_BESIDE_ETCD-}:${ETCDD_START-}" != yes:no ]; then
+  check_no_etcd_runs
+  check_ports_are_free
+fi
 backup=$(backup_directory)
 
 # A backup on a share needs one user ID on all machines. If 379 is taken, systemd picks another.

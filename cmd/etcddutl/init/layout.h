@@ -30,8 +30,13 @@ inline constexpr char kBackupKey[] = "backup.key";
 inline constexpr char kBackupCredentials[] = "backup.credentials";
 inline constexpr char kMembershipLog[] = "membership.log";
 inline constexpr char kInstallScript[] = "install.sh";
+// Only in a directory from `cluster adopt`, whose members have the operator's own certificates.
+inline constexpr char kAdoption[] = "adopted.env";
 // The versions that the member's machine may have from this folder. It is not installed.
 inline constexpr char kLastSeen[] = "last-seen.txt";
+
+// That of the service, unless the settings name another.
+inline constexpr char kDefaultDataDir[] = "/var/lib/etcdd";
 
 // A machine's copies of its settings: as installed, and as of the member's last start.
 inline constexpr char kInstalledCopy[] = ".installed.env";

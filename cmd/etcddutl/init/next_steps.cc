@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -25,6 +26,11 @@ std::string ApplyCommand(const std::string& dir, const char* package = "") {
   return absl::StrCat("\nTo change the machines, run:\n\n  etcddutl cluster apply",
                       dir == kDefaultDirectory ? "" : " --dir " + PathWord(dir), package,
                       isatty(STDIN_FILENO) != 0 ? "" : " --yes", "\n\n");
+}
+
+const char* NoteOnBackup(const std::string& backup_url) {
+  return backup_url.empty() ? "Note: without --backup-url, the cluster has no backup.\n"
+                            : "You cannot restore the backup without the backup.key in it.\n";
 }
 
 std::string NoteOnVoters(const std::vector<Member>& members) {
@@ -56,19 +62,33 @@ std::string StepsAfterCreate(const std::string& dir, const std::vector<Member>& 
                              const std::string& backup_url) {
   return absl::StrCat(
       "Wrote ", dir, ". Keep it safe, and off the members: it gives access to all data.\n",
-      backup_url.empty() ? "Note: without --backup-url, the cluster has no backup.\n"
-                         : "You cannot restore the backup without the backup.key in it.\n",
-      NoteOnVoters(members), ApplyCommand(dir, kWithPackage));
+      NoteOnBackup(backup_url), NoteOnVoters(members), ApplyCommand(dir, kWithPackage));
+}
+
+std::string StepsAfterAdopt(const std::string& dir, bool has_password,
+                            const std::string& backup_url, bool needs_downtime) {
+  return absl::StrCat(
+      "Wrote ", dir,
+      ", and changed nothing on the machines. Keep it safe, and off the members: it gives access "
+      "to all data",
+      has_password ? ", and has the password" : "", ".\n", NoteOnBackup(backup_url),
+      ApplyCommand(dir,
+                   absl::StrCat(kWithPackage, needs_downtime ? " --allow-downtime" : "").c_str()));
 }
 
 std::string StepsAfterAdd(const std::string& dir, const std::string& name,
-                          const std::vector<Member>& members, bool is_rotating) {
+                          const std::vector<Member>& members, bool is_rotating,
+                          const std::vector<std::string>& own_files) {
+  const std::set<std::string> paths(own_files.begin(), own_files.end());
+  const std::string request = absl::StrCat(
+      "Issue its certificates with your own CA, and put these files on its machine first: ",
+      absl::StrJoin(paths, ", "), "\n");
   const std::string warning = absl::StrCat(
       "Warning: ", name, " has a certificate of the new CA. To connect to it, a client ",
       "needs the new ", kCaCertificate, " from its own folder.\n");
   return absl::StrCat("Wrote ", base::JoinPath(dir, name), ", and updated the other folders.\n",
-                      is_rotating ? warning : "", NoteOnVoters(members),
-                      ApplyCommand(dir, kWithPackage));
+                      is_rotating ? warning : "", paths.empty() ? "" : request,
+                      NoteOnVoters(members), ApplyCommand(dir, kWithPackage));
 }
 
 std::string StepsAfterRemove(const std::string& dir, const std::string& name,

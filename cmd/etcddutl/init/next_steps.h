@@ -21,8 +21,12 @@ struct Recipients {
 
 std::string StepsAfterCreate(const std::string& dir, const std::vector<Member>& members,
                              const std::string& backup_url);
+std::string StepsAfterAdopt(const std::string& dir, bool has_password,
+                            const std::string& backup_url, bool needs_downtime);
+// `own_files` are those that the operator must put on the machine.
 std::string StepsAfterAdd(const std::string& dir, const std::string& name,
-                          const std::vector<Member>& members, bool is_rotating);
+                          const std::vector<Member>& members, bool is_rotating,
+                          const std::vector<std::string>& own_files = {});
 // `aside` is the new path of the removed member's folder; it is empty if there was none.
 std::string StepsAfterRemove(const std::string& dir, const std::string& name,
                              const std::string& aside, const std::vector<Member>& others);

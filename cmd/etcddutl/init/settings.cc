@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/init/layout.h"
@@ -24,6 +25,21 @@ namespace etcdd::utl::init {
 namespace {
 
 constexpr char kMetricsUrls[] = "ETCD_LISTEN_METRICS_URLS";
+
+constexpr const char* kFileVariables[] = {"ETCD_CERT_FILE",
+                                          "ETCD_KEY_FILE",
+                                          "ETCD_TRUSTED_CA_FILE",
+                                          "ETCD_CLIENT_CRL_FILE",
+                                          "ETCD_PEER_CERT_FILE",
+                                          "ETCD_PEER_KEY_FILE",
+                                          "ETCD_PEER_TRUSTED_CA_FILE",
+                                          "ETCD_PEER_CLIENT_CERT_FILE",
+                                          "ETCD_PEER_CLIENT_KEY_FILE",
+                                          "ETCD_PEER_CRL_FILE",
+                                          "ETCD_PEER_TLS_SECRET_FILE",
+                                          "ETCD_JOIN_SECRET_FILE",
+                                          "ETCD_ROOT_PASSWORD_FILE",
+                                          "ETCD_BACKUP_KEY_FILE"};
 
 std::string HttpsUrl(const Host& host, int port) {
   return absl::StrCat("https://", host.InUrl(), ":", port);
@@ -58,30 +74,14 @@ Variables OwnVariables(const Member& member, int client_port, int peer_port) {
           {"ETCD_LEADER_PRIORITY", member.priority > 0 ? absl::StrCat(member.priority) : ""}};
 }
 
-Variables SharedVariables(const ClusterOptions& options, const std::string& token) {
+Variables SharedVariables(const std::string& token) {
   return {{"ETCD_INITIAL_CLUSTER_STATE", "auto"},
           {"ETCD_INITIAL_CLUSTER_TOKEN", token},
           {"ETCD_PEER_TLS_SECRET_FILE", Installed(kPeerSecret)},
           {"ETCD_CERT_FILE", Installed(kServerCertificate)},
           {"ETCD_KEY_FILE", Installed(kServerKey)},
           {"ETCD_TRUSTED_CA_FILE", Installed(kCaCertificate)},
-          {"ETCD_CLIENT_CERT_AUTH", "true"},
-          {"ETCD_BACKUP_URL", options.backup_url},
-          {"ETCD_BACKUP_KEY_FILE", options.backup_url.empty() ? "" : Installed(kBackupKey)},
-          {"AWS_SHARED_CREDENTIALS_FILE",
-           options.backup_credentials_file.empty() ? "" : Installed(kBackupCredentials)}};
-}
-
-absl::Status CheckBackup(const ClusterOptions& options) {
-  if (!options.backup_credentials_file.empty() && !options.backup_url.starts_with("s3://")) {
-    return BadInput(
-        "--backup-credentials-file is only for S3. Add --backup-url s3://BUCKET/PREFIX");
-  }
-  if (options.backup_url.empty()) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(CheckPrintable("--backup-url", options.backup_url));
-  const absl::Status parsed = objects::ParseStoreUrl(options.backup_url).status();
-  if (parsed.ok()) return absl::OkStatus();
-  return BadInput("--backup-url: ", parsed.message(), ". Use s3://BUCKET/PREFIX or file:///PATH");
+          {"ETCD_CLIENT_CERT_AUTH", "true"}};
 }
 
 absl::Status AddAssignment(const std::string& text, Variables& variables) {
@@ -223,6 +223,48 @@ std::string PlainSettingsText(const std::string& text) {
 
 std::string Installed(const char* file) { return absl::StrCat("/etc/etcdd/", file); }
 
+absl::Status CheckBackup(const ClusterOptions& options) {
+  if (!options.backup_credentials_file.empty() && !options.backup_url.starts_with("s3://")) {
+    return BadInput(
+        "--backup-credentials-file is only for S3. Add --backup-url s3://BUCKET/PREFIX");
+  }
+  if (options.backup_url.empty()) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(CheckPrintable("--backup-url", options.backup_url));
+  const absl::Status parsed = objects::ParseStoreUrl(options.backup_url).status();
+  if (parsed.ok()) return absl::OkStatus();
+  return BadInput("--backup-url: ", parsed.message(), ". Use s3://BUCKET/PREFIX or file:///PATH");
+}
+
+Variables BackupVariables(const ClusterOptions& options) {
+  return {{"ETCD_BACKUP_URL", options.backup_url},
+          {"ETCD_BACKUP_KEY_FILE", options.backup_url.empty() ? "" : Installed(kBackupKey)},
+          {"AWS_SHARED_CREDENTIALS_FILE",
+           options.backup_credentials_file.empty() ? "" : Installed(kBackupCredentials)}};
+}
+
+std::vector<std::string> FilesToRead(const Variables& variables) {
+  std::vector<std::string> files;
+  for (const char* name : kFileVariables) {
+    if (variables.contains(name)) files.push_back(variables.at(name));
+  }
+  const auto token = variables.find("ETCD_AUTH_TOKEN");
+  const std::string options = token == variables.end() ? "" : token->second;
+  for (absl::string_view option : absl::StrSplit(options, ',')) {
+    if (absl::ConsumePrefix(&option, "pub-key=") || absl::ConsumePrefix(&option, "priv-key=")) {
+      files.emplace_back(option);
+    }
+  }
+  std::erase_if(files, [](const std::string& path) { return !path.starts_with('/'); });
+  return files;
+}
+
+const server::Url& UrlForOthers(const std::vector<server::Url>& urls) {
+  const auto found = std::ranges::find_if(urls, [](const server::Url& url) {
+    return !url.IsUnix() && !ParseHost(url.host).value_or(Host()).IsLoopback();
+  });
+  return found == urls.end() ? urls.front() : *found;
+}
+
 std::vector<Member> MembersOf(const std::vector<MemberSettings>& cluster) {
   std::vector<Member> members;
   for (const MemberSettings& each : cluster) members.push_back(each.member);
@@ -241,7 +283,8 @@ absl::StatusOr<std::vector<MemberSettings>> NewClusterSettings(const std::vector
   for (const Member& member : members) {
     Variables variables = OwnVariables(member, options.client_port, options.peer_port);
     variables[kInitialCluster] = absl::StrJoin(list, ",");
-    variables.merge(SharedVariables(options, token));
+    variables.merge(SharedVariables(token));
+    variables.merge(BackupVariables(options));
     for (const std::string& text : options.assignments) {
       ETCDD_RETURN_IF_ERROR(AddAssignment(text, variables));
     }
@@ -288,32 +331,43 @@ std::string InitialClusterOf(const std::vector<MemberSettings>& cluster) {
 std::string EndpointsOf(const std::vector<MemberSettings>& cluster) {
   std::set<std::string> urls;
   for (const MemberSettings& each : cluster) {
-    if (!each.member.is_standby) urls.insert(each.config.advertise_client_urls[0].ToString());
+    if (!each.member.is_standby)
+      urls.insert(UrlForOthers(each.config.advertise_client_urls).ToString());
   }
   return absl::StrJoin(urls, ",");
 }
 
-std::string MemberSettingsText(const MemberSettings& settings) {
-  std::string text = absl::StrCat("# `etcddutl init` wrote these settings. To change them, edit ",
-                                  settings.member.name, "/", kMemberSettings,
-                                  "\n# in its directory, and run `etcddutl cluster apply`.\n");
-  for (const auto& [name, value] : settings.variables) {
-    absl::StrAppend(&text, Assignment(name, value), "\n");
-  }
+std::string VariablesText(const Variables& variables) {
+  std::string text;
+  for (const auto& [name, value] : variables) absl::StrAppend(&text, Assignment(name, value), "\n");
   return text;
 }
 
-std::string ClientSettingsText(const std::string& endpoints) {
+std::string MemberSettingsText(const MemberSettings& settings) {
+  return absl::StrCat("# `etcddutl` wrote these settings. To change them, edit ",
+                      settings.member.name, "/", kMemberSettings,
+                      "\n# in its directory, and run `etcddutl cluster apply`.\n",
+                      VariablesText(settings.variables));
+}
+
+std::string ClientSettingsText(const std::string& endpoints,
+                               const std::map<std::string, std::string>& folder,
+                               const Variables& more) {
+  std::string lines = Assignment(kEndpoints, endpoints) + "\n";
+  std::string names = kEndpoints;
+  for (const auto& [name, file] : kClientFiles) {
+    if (!folder.contains(file)) continue;
+    absl::StrAppend(&lines, name, "=$etcdctl_folder/", file, "\n");
+    absl::StrAppend(&names, " ", name);
+  }
+  for (const auto& [name, value] : more) absl::StrAppend(&names, " ", name);
   // The file finds its own folder, so the folder can move to another machine.
   return absl::StrCat(
       "# Sets up etcdctl and etcddutl. Load it into bash or zsh with the `.` command.\n",
       "# In other shells, change to this folder first.\n",
       "etcdctl_folder=$(dirname -- \"$(realpath -- \"${BASH_SOURCE:-$0}\")\")\n",
-      "[ -n \"${BASH_VERSION-}${ZSH_VERSION-}\" ] || etcdctl_folder=$PWD\n",
-      Assignment(kEndpoints, endpoints), "\nETCDCTL_CACERT=$etcdctl_folder/", kCaCertificate,
-      "\nETCDCTL_CERT=$etcdctl_folder/", kClientCertificate, "\nETCDCTL_KEY=$etcdctl_folder/",
-      kClientKey, "\nexport ETCDCTL_ENDPOINTS ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY\n",
-      "unset etcdctl_folder\n");
+      "[ -n \"${BASH_VERSION-}${ZSH_VERSION-}\" ] || etcdctl_folder=$PWD\n", lines,
+      VariablesText(more), "export ", names, "\n", "unset etcdctl_folder\n");
 }
 
 absl::StatusOr<MemberSettings> ParseMemberSettings(const std::string& text) {

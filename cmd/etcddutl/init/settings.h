@@ -4,11 +4,14 @@
 //
 // Thread-safe: no state.
 
+#include <array>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/members.h"
 #include "server/config/config.h"
 
@@ -19,6 +22,11 @@ using Variables = std::map<std::string, std::string>;
 inline constexpr char kInitialCluster[] = "ETCD_INITIAL_CLUSTER";
 inline constexpr char kCrlFile[] = "ETCD_CLIENT_CRL_FILE";
 inline constexpr char kEndpoints[] = "ETCDCTL_ENDPOINTS";
+
+// The variable for each file of a client's folder.
+inline constexpr std::array kClientFiles = {std::pair("ETCDCTL_CACERT", +kCaCertificate),
+                                            std::pair("ETCDCTL_CERT", +kClientCertificate),
+                                            std::pair("ETCDCTL_KEY", +kClientKey)};
 
 // What the operator chooses once for all members.
 struct ClusterOptions {
@@ -40,6 +48,17 @@ std::string Installed(const char* file);
 
 std::vector<Member> MembersOf(const std::vector<MemberSettings>& cluster);
 
+absl::Status CheckBackup(const ClusterOptions& options);
+// Those with an empty value are not set.
+Variables BackupVariables(const ClusterOptions& options);
+
+// The certificates, keys and secrets that a member with these settings reads. It leaves out
+// relative paths, which depend on the service's working directory.
+std::vector<std::string> FilesToRead(const Variables& variables);
+
+// The first that another machine can use, if there is one. Requires: `urls` is not empty.
+const server::Url& UrlForOthers(const std::vector<server::Url>& urls);
+
 // The settings of each member of a new cluster.
 absl::StatusOr<std::vector<MemberSettings>> NewClusterSettings(const std::vector<Member>& members,
                                                                const ClusterOptions& options,
@@ -54,8 +73,13 @@ std::string InitialClusterOf(const std::vector<MemberSettings>& cluster);
 // The value of kEndpoints. It leaves out standbys, which are usually in a distant site.
 std::string EndpointsOf(const std::vector<MemberSettings>& cluster);
 
+// One line for each. systemd and a shell read the same values from them.
+std::string VariablesText(const Variables& variables);
 std::string MemberSettingsText(const MemberSettings& settings);
-std::string ClientSettingsText(const std::string& endpoints);
+// It names those of kClientFiles that `folder` has. `more` are further ETCDCTL_* variables.
+std::string ClientSettingsText(const std::string& endpoints,
+                               const std::map<std::string, std::string>& folder,
+                               const Variables& more = {});
 
 // What systemd takes from a member's file, written so that each release reads it.
 std::string PlainSettingsText(const std::string& text);

@@ -60,7 +60,7 @@ const char* HarmOfChange(base::FileSystem& disk, const MemberSettings& from,
     return "without ETCD_TRUSTED_CA_FILE, the cluster's CA would not decide who connects";
   }
   const auto has_data = [&](const MemberSettings& each) {
-    return disk.Exists(ValueOf(each, "ETCD_DATA_DIR", "/var/lib/etcdd") + "/member");
+    return disk.Exists(ValueOf(each, "ETCD_DATA_DIR", kDefaultDataDir) + "/member");
   };
   if (loses(has_data)) return "ETCD_DATA_DIR would not lead to the member's data";
   const auto revoked = net::LoadRevokedSerials(disk, ValueOf(from, kCrlFile));
@@ -226,6 +226,8 @@ absl::StatusOr<std::string> VerifyFolder(const Request& request) {
           .value_or(MemberSettings());
   ETCDD_ASSIGN_OR_RETURN(const std::string warning,
                          VerifySecrets(*disk, request.dir, running, *settings));
+  // Its certificates are the operator's, and lie elsewhere.
+  if (disk->Exists(base::JoinPath(request.dir, kAdoption))) return warning;
   ETCDD_RETURN_IF_ERROR(VerifyCertificate(*disk, request.dir, settings->member.host));
   ETCDD_RETURN_IF_ERROR(VerifyTrust(request.dir));
   ETCDD_RETURN_IF_ERROR(VerifyRevocations(*disk, request.dir));

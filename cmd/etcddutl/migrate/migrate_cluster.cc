@@ -78,18 +78,6 @@ void Print(const ClusterFacts& cluster) {
   std::fflush(stdout);
 }
 
-// Only the leader does it, and who that is they do not say here.
-absl::Status Finish(MemberClient& ask, const ClusterFacts& cluster) {
-  absl::Status last;
-  for (const MemberFacts& one : cluster.members) {
-    const auto done = ask.AskPeer(one.member.peer_urls, {"POST", "/etcdd/own-version", {}, {}, {}},
-                                  kAnswerTimeout);
-    if (done.ok()) return absl::OkStatus();
-    last.Update(done.status());
-  }
-  return last;
-}
-
 // Whether the operator wants what cannot be undone. A script says so by --yes, or on stdin.
 absl::Status ConfirmFinish(const std::string& warning) {
   if (AskForYes(warning, stdout)) return absl::OkStatus();
@@ -124,7 +112,7 @@ absl::StatusOr<ClusterFacts> ChangeAll(MemberClient& ask, const ClusterFacts& cl
     urls.insert(urls.end(), one.member.peer_urls.begin(), one.member.peer_urls.end());
   }
   MigrationSteps steps;
-  steps.look = [&](uint64_t changed) { return LookAt(ask, urls, changed); };
+  steps.look = [&](uint64_t changed) { return LookAt(ask, urls, {.changed = changed}); };
   steps.change = [&](const membership::Member& member) {
     absl::Status ran = RunCommand(flags.run, member);
     ask.Pause(kPause);  // the loop's clock and connections catch up
@@ -144,14 +132,7 @@ absl::Status TakePeerSettings(const CLI::App& command, MigrationFlags& flags) {
   if (flags.peer_urls.empty()) {
     flags.peer_urls = server::UrlTexts(config.initial_advertise_peer_urls);
   }
-  if (!flags.peer_secret_file.empty()) return absl::OkStatus();
-  const server::TlsSettings& own = config.peer_tls;
-  net::TlsConfig& tls = flags.peer_tls;
-  if (tls.trusted_ca_file.empty()) tls.trusted_ca_file = own.trusted_ca_file;
-  if (tls.cert_file.empty() && tls.key_file.empty()) {
-    tls.cert_file = own.client_cert_file.empty() ? own.cert_file : own.client_cert_file;
-    tls.key_file = own.client_cert_file.empty() ? own.key_file : own.client_key_file;
-  }
+  if (flags.peer_secret_file.empty()) TakePeerTls(config.peer_tls, flags.peer_tls);
   return absl::OkStatus();
 }
 
@@ -177,7 +158,7 @@ absl::Status Run(const MigrationFlags& flags) {
     return absl::FailedPreconditionError("the change cannot be finished yet: " + next.text);
   }
   if (!flags.yes) ETCDD_RETURN_IF_ERROR(ConfirmFinish(next.finish_warning));
-  ETCDD_RETURN_IF_ERROR(Finish(*ask, cluster));
+  ETCDD_RETURN_IF_ERROR(FinishMigration(*ask, cluster));
   std::printf("The cluster has etcdd's own version.\n");
   return absl::OkStatus();
 }

@@ -197,7 +197,7 @@ void MemberClient::Pause(absl::Duration length) {
 }
 
 absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::string>& urls,
-                                    uint64_t changed) {
+                                    LookOptions options) {
   const auto listed = ask.AskPeer(urls, membership::MembersQuestion(), kAnswerTimeout);
   if (!listed.ok()) {
     return absl::UnavailableError(
@@ -210,6 +210,7 @@ absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::st
   if (members.empty()) return absl::UnavailableError("that member lists no members yet. Ask again");
   ClusterFacts cluster;
   for (const membership::Member& member : members) {
+    if (member.id == options.left_out) continue;
     MemberFacts facts;
     facts.member = member;
     const auto version = ask.AskPeer(member.peer_urls, Get("/version"), kAnswerTimeout);
@@ -217,12 +218,13 @@ absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::st
     if (absl::IsFailedPrecondition(version.status())) {
       facts.version_error = std::string(version.status().message());
     }
-    if (facts.version.has_value() && !member.is_learner) {
+    if (options.asks_clients && facts.version.has_value() && !member.is_learner) {
       AskHealth(ask, &facts);
       facts.serves_v2 = facts.health_error.empty() && ServesV2(ask, facts);
     }
     cluster.members.push_back(std::move(facts));
   }
+  if (cluster.members.empty()) return absl::FailedPreconditionError("there is no other member");
   const auto downgrade = ask.AskPeer(urls, Get("/downgrade/enabled"), kAnswerTimeout);
   cluster.downgrade = downgrade.ok() && downgrade->body == "true";
   if (!downgrade.ok()) {
@@ -231,14 +233,34 @@ absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::st
     cluster.downgrade_error = StatusAndBody(*downgrade);
   }
   // A hash reads the whole store, so it is the last check.
-  const auto is_ready = [changed](const MemberFacts& one) {
+  const auto is_ready = [&options](const MemberFacts& one) {
     return one.version.has_value() && one.health.empty() && one.health_error.empty() &&
-           (one.member.id != changed || one.version->is_etcdd);
+           (one.member.id != options.changed || one.version->is_etcdd);
   };
   if (std::all_of(cluster.members.begin(), cluster.members.end(), is_ready)) {
     CompareHashes(ask, &cluster);
   }
   return cluster;
+}
+
+// Only the leader does it, and who that is they do not say here.
+absl::Status FinishMigration(MemberClient& ask, const ClusterFacts& cluster) {
+  absl::Status last;
+  for (const MemberFacts& one : cluster.members) {
+    const auto done = ask.AskPeer(one.member.peer_urls, {"POST", "/etcdd/own-version", {}, {}, {}},
+                                  kAnswerTimeout);
+    if (done.ok()) return absl::OkStatus();
+    last.Update(done.status());
+  }
+  return last;
+}
+
+void TakePeerTls(const server::TlsSettings& own, net::TlsConfig& tls) {
+  if (tls.trusted_ca_file.empty()) tls.trusted_ca_file = own.trusted_ca_file;
+  if (tls.cert_file.empty() && tls.key_file.empty()) {
+    tls.cert_file = own.client_cert_file.empty() ? own.cert_file : own.client_cert_file;
+    tls.key_file = own.client_cert_file.empty() ? own.key_file : own.client_key_file;
+  }
 }
 
 absl::StatusOr<DiskFacts> LookAtDisk(const std::string& data_dir, const std::string& wal_dir) {

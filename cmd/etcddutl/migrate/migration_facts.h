@@ -15,6 +15,7 @@
 #include "cmd/etcddutl/migrate/migration_plan.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
+#include "server/config/config.h"
 #include "server/membership/peer_client.h"
 #include "server/net/dialer.h"
 #include "server/net/event_loop.h"
@@ -65,9 +66,19 @@ class MemberClient {
   transport::HttpPeerClient client_{&dialer_};
 };
 
-// `changed` is the id of a member that is expected to run etcdd, or 0.
+struct LookOptions {
+  uint64_t changed = 0;      // the id of a member that is expected to run etcdd
+  uint64_t left_out = 0;     // the id of a member that is about to be replaced
+  bool asks_clients = true;  // false: it uses only peer URLs, and so learns nothing of health
+};
 absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::string>& urls,
-                                    uint64_t changed = 0);
+                                    LookOptions options = {});
+
+// Raises the cluster version to etcdd's own. Requires: NextStep::can_finish.
+absl::Status FinishMigration(MemberClient& ask, const ClusterFacts& cluster);
+
+// Fills in what `tls` lacks to connect to peer URLs as the member with these settings does.
+void TakePeerTls(const server::TlsSettings& own, net::TlsConfig& tls);
 
 // `wal_dir` is the member's --wal-dir, or empty.
 absl::StatusOr<DiskFacts> LookAtDisk(const std::string& data_dir, const std::string& wal_dir);

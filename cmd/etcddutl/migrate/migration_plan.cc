@@ -55,6 +55,91 @@ NextStep StopAtOtherRules(const ClusterFacts& cluster, const MemberFacts& a, con
                            "release"));
 }
 
+std::optional<NextStep> FindDoubtOfData(const ClusterFacts& cluster) {
+  const MemberFacts& first = cluster.members.front();
+  for (const MemberFacts& one : cluster.members) {
+    const std::string name = NameOf(one.member);
+    if (!one.hash_error.empty()) {
+      return Wait(
+          absl::StrCat("cannot get the hash of ", name, ": ", one.hash_error, ". Ask again"));
+    }
+    if (!one.hash.has_value()) {
+      return Wait(absl::StrCat(name, " has not come to revision ", cluster.revision,
+                               " yet. Ask again; if it stays behind, it has skipped a write: "
+                               "remove it and add it anew as a learner"));
+    }
+    if (one.compact_revision != first.compact_revision) {
+      return Wait(
+          "a compaction came between the hashes of two members. Ask again; if this repeats, write "
+          "any key first");
+    }
+    if (one.hash != first.hash) {
+      return Stop(absl::StrCat("the data of ", name, " differs from that of ", NameOf(first.member),
+                               " at revision ", cluster.revision,
+                               ". Find out which is right, remove the other and add it anew as "
+                               "a learner"));
+    }
+  }
+  return std::nullopt;
+}
+
+std::vector<membership::Member> MembersThatRun(const ClusterFacts& cluster, bool etcdd) {
+  std::vector<membership::Member> members;
+  for (const MemberFacts& one : cluster.members) {
+    if (one.version->is_etcdd == etcdd) members.push_back(one.member);
+  }
+  return members;
+}
+
+// A learner may be meant to stay one, so it holds nothing up.
+std::string LearnerNotes(const ClusterFacts& cluster) {
+  std::string notes;
+  for (const MemberFacts& one : cluster.members) {
+    if (!one.member.is_learner) continue;
+    absl::StrAppend(&notes, NameOf(one.member),
+                    " is a learner and has all data. If it is to vote, first run `etcdctl member "
+                    "promote ",
+                    base::LogId(one.member.id), "`.\n");
+  }
+  return notes;
+}
+
+// Requires: FindDoubt found none.
+membership::Version LevelOf(const ClusterFacts& cluster) {
+  return membership::ParseRelease(cluster.members.front().version->release)->level;
+}
+
+// One member is enough: the others have yet to apply it. Requires: FindDoubt found none.
+bool HasFeatureLevel(const ClusterFacts& cluster) {
+  return std::ranges::any_of(cluster.members, [](auto& m) { return m.version->feature_level > 0; });
+}
+
+NextStep PlanTakeOver(const ClusterFacts& cluster, const std::vector<membership::Member>& of_etcd) {
+  for (const MemberFacts& one : cluster.members) {
+    if (!one.serves_v2) continue;
+    return Stop(absl::StrCat(NameOf(one.member),
+                             " serves the v2 API, which etcdd does not have. Move its clients and "
+                             "keys to the v3 API, then restart etcd without --enable-v2"));
+  }
+  if (cluster.disk.has_value()) {
+    if (std::optional<NextStep> lack = FindLackOfSpace(*cluster.disk)) return *std::move(lack);
+  }
+  std::string text =
+      absl::StrCat(LearnerNotes(cluster), of_etcd.size(), " of ", cluster.members.size(),
+                   " members run etcd. Next: stop ", NameOf(of_etcd.front()),
+                   ", and start etcdd with its flags and --take-over-etcd-data");
+  if (of_etcd.size() < cluster.members.size()) text += ".\nFor the way back to etcd, add --back";
+  if (cluster.members.size() == 1 && LevelOf(cluster) != membership::kOwnLevel) {
+    absl::StrAppend(&text,
+                    ".\nA single member takes etcdd's own version at once, so no member of etcd ",
+                    membership::ShortText(LevelOf(cluster)),
+                    " can join it later. To keep that way open, add a member of etcdd instead");
+  }
+  return {.may_go_on = true, .text = std::move(text), .to_change = of_etcd.front()};
+}
+
+}  // namespace
+
 std::optional<NextStep> FindDoubtOfReleases(const ClusterFacts& cluster) {
   std::optional<Release> common;
   for (const MemberFacts& one : cluster.members) {
@@ -98,39 +183,15 @@ std::optional<NextStep> FindDoubtOfHealth(const ClusterFacts& cluster) {
   return std::nullopt;
 }
 
-std::optional<NextStep> FindDoubtOfData(const ClusterFacts& cluster) {
-  const MemberFacts& first = cluster.members.front();
-  for (const MemberFacts& one : cluster.members) {
-    const std::string name = NameOf(one.member);
-    if (!one.hash_error.empty()) {
-      return Wait(
-          absl::StrCat("cannot get the hash of ", name, ": ", one.hash_error, ". Ask again"));
-    }
-    if (!one.hash.has_value()) {
-      return Wait(absl::StrCat(name, " has not come to revision ", cluster.revision,
-                               " yet. Ask again; if it stays behind, it has skipped a write: "
-                               "remove it and add it anew as a learner"));
-    }
-    if (one.compact_revision != first.compact_revision) {
-      return Wait(
-          "a compaction came between the hashes of two members. Ask again; if this repeats, write "
-          "any key first");
-    }
-    if (one.hash != first.hash) {
-      return Stop(absl::StrCat("the data of ", name, " differs from that of ", NameOf(first.member),
-                               " at revision ", cluster.revision,
-                               ". Find out which is right, remove the other and add it anew as "
-                               "a learner"));
-    }
+std::optional<NextStep> FindDoubt(const ClusterFacts& cluster) {
+  for (const auto find :
+       {FindDoubtOfReleases, FindDoubtOfHealth, FindDoubtOfData, FindDoubtOfDowngrade}) {
+    if (std::optional<NextStep> doubt = find(cluster)) return doubt;
   }
   return std::nullopt;
 }
 
-// What speaks against any change now.
-std::optional<NextStep> FindDoubt(const ClusterFacts& cluster) {
-  for (const auto find : {FindDoubtOfReleases, FindDoubtOfHealth, FindDoubtOfData}) {
-    if (std::optional<NextStep> doubt = find(cluster)) return doubt;
-  }
+std::optional<NextStep> FindDoubtOfDowngrade(const ClusterFacts& cluster) {
   if (!cluster.downgrade_error.empty()) {
     return Wait(absl::StrCat("cannot ask whether the cluster is being downgraded: ",
                              cluster.downgrade_error, ". Ask again"));
@@ -139,65 +200,29 @@ std::optional<NextStep> FindDoubt(const ClusterFacts& cluster) {
   return std::nullopt;
 }
 
-std::vector<membership::Member> MembersThatRun(const ClusterFacts& cluster, bool etcdd) {
-  std::vector<membership::Member> members;
-  for (const MemberFacts& one : cluster.members) {
-    if (one.version->is_etcdd == etcdd) members.push_back(one.member);
-  }
-  return members;
+// A take-over copies the database and the log, and keeps etcd's files.
+std::optional<NextStep> FindLackOfSpace(const DiskFacts& disk) {
+  if (disk.free_bytes >= disk.used_bytes) return std::nullopt;
+  return Stop(absl::StrCat("the take-over of ", disk.data_dir, " needs about ", disk.used_bytes,
+                           " bytes, and ", disk.free_bytes,
+                           " are free. Make room, or add a member on another disk"));
 }
 
-// A learner may be meant to stay one, so it holds nothing up.
-std::string LearnerNotes(const ClusterFacts& cluster) {
-  std::string notes;
-  for (const MemberFacts& one : cluster.members) {
-    if (!one.member.is_learner) continue;
-    absl::StrAppend(&notes, NameOf(one.member),
-                    " is a learner and has all data. If it is to vote, first run `etcdctl member "
-                    "promote ",
-                    base::LogId(one.member.id), "`.\n");
+std::optional<NextStep> FindBarrierToEtcd(const ClusterFacts& cluster, const std::string& release) {
+  constexpr char kInstead[] = "Roll back with a snapshot instead: see docs/migration.md";
+  if (HasFeatureLevel(cluster)) {
+    return Stop(absl::StrCat(
+        "a prefix quota has raised the feature level, so etcd cannot join this cluster. ",
+        kInstead));
   }
-  return notes;
+  const Release followed = *membership::ParseRelease(cluster.members.front().version->release);
+  const auto offered = membership::ParseRelease(release);
+  if (offered.ok() && *offered == followed) return std::nullopt;
+  return Stop(absl::StrCat("etcd ", release,
+                           " cannot join, because the cluster follows the rules of ", "etcd ",
+                           membership::ReleaseText(followed),
+                           ", as after --finish, a restore or an upgrade of etcd. ", kInstead));
 }
-
-// Requires: FindDoubt found none.
-membership::Version LevelOf(const ClusterFacts& cluster) {
-  return membership::ParseRelease(cluster.members.front().version->release)->level;
-}
-
-// One member is enough: the others have yet to apply it. Requires: FindDoubt found none.
-bool HasFeatureLevel(const ClusterFacts& cluster) {
-  return std::ranges::any_of(cluster.members, [](auto& m) { return m.version->feature_level > 0; });
-}
-
-NextStep PlanTakeOver(const ClusterFacts& cluster, const std::vector<membership::Member>& of_etcd) {
-  for (const MemberFacts& one : cluster.members) {
-    if (!one.serves_v2) continue;
-    return Stop(absl::StrCat(NameOf(one.member),
-                             " serves the v2 API, which etcdd does not have. Move its clients and "
-                             "keys to the v3 API, then restart etcd without --enable-v2"));
-  }
-  // A take-over copies the database and the log, and keeps etcd's files.
-  if (cluster.disk.has_value() && cluster.disk->free_bytes < cluster.disk->used_bytes) {
-    return Stop(absl::StrCat("the take-over of ", cluster.disk->data_dir, " needs about ",
-                             cluster.disk->used_bytes, " bytes, and ", cluster.disk->free_bytes,
-                             " are free. Make room, or add a member on another disk"));
-  }
-  std::string text =
-      absl::StrCat(LearnerNotes(cluster), of_etcd.size(), " of ", cluster.members.size(),
-                   " members run etcd. Next: stop ", NameOf(of_etcd.front()),
-                   ", and start etcdd with its flags and --take-over-etcd-data");
-  if (of_etcd.size() < cluster.members.size()) text += ".\nFor the way back to etcd, add --back";
-  if (cluster.members.size() == 1 && LevelOf(cluster) != membership::kOwnLevel) {
-    absl::StrAppend(&text,
-                    ".\nA single member takes etcdd's own version at once, so no member of etcd ",
-                    membership::ShortText(LevelOf(cluster)),
-                    " can join it later. To keep that way open, add a member of etcdd instead");
-  }
-  return {.may_go_on = true, .text = std::move(text), .to_change = of_etcd.front()};
-}
-
-}  // namespace
 
 int CountVoters(const ClusterFacts& cluster) {
   return static_cast<int>(
@@ -238,10 +263,8 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
   if (ours.empty()) {
     return {.may_go_on = true, .text = "All members run etcd. It is done", .is_done = true};
   }
-  if (HasFeatureLevel(cluster)) {
-    return Stop(
-        "a prefix quota has raised the feature level, so etcd cannot join this cluster. Roll back "
-        "with a snapshot instead: see docs/migration.md");
+  if (auto barrier = FindBarrierToEtcd(cluster, cluster.members.front().version->release)) {
+    return *std::move(barrier);
   }
   const membership::Member& next = ours.front();
   const std::string etcd = absl::StrCat(

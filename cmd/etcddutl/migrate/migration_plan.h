@@ -52,6 +52,15 @@ struct NextStep {
   bool is_done = false;
 };
 
+// What speaks against stopping a member now. The first makes all checks, the others a part each.
+std::optional<NextStep> FindDoubt(const ClusterFacts& cluster);
+std::optional<NextStep> FindDoubtOfReleases(const ClusterFacts& cluster);
+std::optional<NextStep> FindDoubtOfHealth(const ClusterFacts& cluster);
+std::optional<NextStep> FindDoubtOfDowngrade(const ClusterFacts& cluster);
+std::optional<NextStep> FindLackOfSpace(const DiskFacts& disk);
+// Why etcd of that release, such as "3.5.16", cannot join. Requires: FindDoubt found none.
+std::optional<NextStep> FindBarrierToEtcd(const ClusterFacts& cluster, const std::string& release);
+
 NextStep PlanNextStep(const ClusterFacts& cluster);
 // On the way from etcdd back to etcd.
 NextStep PlanStepBack(const ClusterFacts& cluster);

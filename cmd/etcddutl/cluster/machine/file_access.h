@@ -1,0 +1,25 @@
+#pragma once
+
+// Gives a user access through an access control list, so that a file keeps its owner and group, and
+// all others keep their access.
+//
+// Thread-safe: no state. The calls block, and need root.
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/status.h"
+
+namespace etcdd::utl::cluster {
+
+struct Account {
+  uint32_t user = 0;
+  uint32_t group = 0;
+};
+
+// Lets the user pass through the directories above `path`. Both change only what is in the way.
+absl::Status AllowPassage(Account account, const std::string& path);
+// Also lets it read that file.
+absl::Status AllowReading(Account account, const std::string& path);
+
+}  // namespace etcdd::utl::cluster

@@ -26,9 +26,11 @@ class SwitchCase(unittest.TestCase):
     def adopt(self):
         """Checks that the command changes nothing on the machines."""
         def states():
-            return [m.run("find /etc /usr/local /opt -printf '%p %m %u %g %T@\\n' | sort\n"
+            return [m.run("find /etc /usr/local /opt -printf '%p %m %u %g %l\\n' | sort\n"
+                          "find /etc /usr/local /opt -type f -exec cksum {} + | sort\n"
                           "dpkg-query --show\n"
-                          "systemctl show --property MainPID etcd") for m in self.bed.machines]
+                          "systemctl show --property MainPID etcd").splitlines()
+                    for m in self.bed.machines]
 
         self.bed.install_tools()
         before = states()

@@ -18,9 +18,8 @@ class InstallTest(guest_case.GuestTest):
         return m
 
     def migrate(self, m):
-        script, = (block for block in page.parse(page.read("docs/migration.md")) if block.is_file)
-        m.write("/root/switch-to-etcdd", script.text)
-        m.do("systemctl stop etcd && sh /root/switch-to-etcdd")
+        m.write("/root/switch-to-etcdd", "\n".join(page.switch_by_hand()))
+        m.do("systemctl stop etcd && sh -e /root/switch-to-etcdd")
         m.insist("etcdctl endpoint health")
 
     def assert_etcd_can_pause(self, m):

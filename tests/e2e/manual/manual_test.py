@@ -13,6 +13,7 @@ WITHOUT_TEST = {
     "docker/README.md": "compose_test takes the same steps, under names and ports of its own",
 }
 PAGES = ["README.md", "docker/README.md", "docs/reference/by-hand.md",
+         "docs/reference/migration-rules.md",
          *(f"docs/{path.name}" for path in (page.ROOT / "docs").glob("*.md"))]
 
 EXAMPLE = """# One

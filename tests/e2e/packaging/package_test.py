@@ -5,7 +5,6 @@ its package manager and systemd."""
 import os
 import pathlib
 import re
-import shlex
 import shutil
 import tempfile
 import uuid
@@ -152,10 +151,10 @@ class PackageTest(case.ClusterTest):
         self.apt("install /packages/etcdd.deb")
         self.on_machine("systemctl stop etcd && ! systemctl is-enabled etcdd")
         self.on_machine("! systemctl start etcdd")
-        migrate = next(f"sh -c {shlex.quote(block.text)}"
-                       for block in page.parse(page.read("docs/migration.md")) if block.is_file)
-        self.on_machine(migrate)
-        self.assertIn("is not the data directory of etcd", self.on_machine(f"! {migrate}"))
+        settings, switch = page.switch_by_hand()
+        self.on_machine(settings)
+        self.on_machine(switch)
+        self.on_machine(f"! ({switch}) && systemctl is-active etcdd")
         self.apt("remove etcdd")
         self.apt("install /packages/etcdd.deb")
         image.run("docker", "restart", self.machine)

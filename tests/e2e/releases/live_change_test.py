@@ -1,6 +1,6 @@
-"""The procedure of docs/migration.md, "Rolling migration", with authentication on and under
-load: three members of etcd become members of etcdd in place, and are replaced by etcd again. Users
-and roles change after each member.
+"""The procedure of docs/reference/migration-rules.md, "Rolling migration", with authentication
+on and under load: three members of etcd become members of etcdd in place, and are replaced by etcd
+again. Users and roles change after each member.
 
   live_change_test.py                                 etcd 3.7, once, at 200 puts a second
   live_change_test.py --slow --rounds 10 3.5 3.6 3.7  at 1,000 puts a second, with etcd's timeouts

@@ -1,5 +1,5 @@
 """A running cluster of etcd becomes one of etcdd, member by member, and one of etcd again, while
-clients go on (docs/migration.md, "Rolling migration").
+clients go on (docs/reference/migration-rules.md, "Rolling migration").
 
   mixed_cluster_test.py                    etcd 3.7; two minutes
   mixed_cluster_test.py 3.5 3.6 3.7        these releases

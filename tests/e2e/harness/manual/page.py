@@ -71,5 +71,13 @@ def parse(text):
     return commands
 
 
+def switch_by_hand():
+    """The commands that replace Debian's etcd on one machine without TLS: settings, then data."""
+    commands = parse(read("docs/reference/migration-rules.md"))
+    _, settings, switch = (command.text for command in commands
+                           if command.heading in ("Migrate by hand", "Switch a member"))
+    return settings, switch
+
+
 def read(path):
     return (ROOT / path).read_text("utf-8")

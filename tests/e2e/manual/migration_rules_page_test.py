@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of docs/migration.md take etcd's data to etcdd and back."""
+"""The commands of docs/reference/migration-rules.md take etcd's data to etcdd and back."""
 
 import dataclasses
 import re
@@ -9,20 +9,20 @@ from manual import reader
 _KEY = "/etc/etcd/pki/member.key"
 
 
-class MigrationPageTest(reader.PageTest):
-    page = "docs/migration.md"
+class MigrationRulesPageTest(reader.PageTest):
+    page = "docs/reference/migration-rules.md"
     etcd_release = "3.6.4"
 
     def setUp(self):
         super().setUp()
         self.desk, self.members = self.machine("desk"), self.three()
-        _, script = self.below("Before you start")
         for m in self.members:
-            m.write("switch-to-etcdd", self.content(script))
             # The stand-in for systemd runs both services under one user ID.
             m.do("echo etcd:x:379:379::/:/bin/false >>/etc/passwd && mkdir /var/lib/etcd")
         self.members[0].do("mkdir /var/lib/etcdd")  # as the package does
         self.start_services(self.members, "etcd", "ETCD_DATA_DIR=/var/lib/etcd/default\n")
+        self.follow(self.below("Migrate by hand")[1], *self.members)
+        self.switch, = self.below("Switch a member")
         self.desk.do("export ETCDCTL_ENDPOINTS=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379")
         self.await_step("3 of 3 members run etcd.")
 
@@ -37,8 +37,12 @@ class MigrationPageTest(reader.PageTest):
             self.assert_value(self.desk, "greeting", value, f"{m.ip}:2379")
 
     def test_rolling_and_back_member_by_member(self):
-        self.follow(self.below("Rolling migration"), self.desk)
-        ask, *replace, promote = self.below("Roll back to etcd")
+        for _ in self.members:
+            self.follow(self.below("Rolling migration"), self.desk)
+            name = re.search(r"Next: stop (\w+)", self.await_step("Next: stop"))[1]
+            self.follow(self.switch, next(m for m in self.members if m.name == name))
+        self.await_step("All members run etcdd")
+        ask, *replace, promote = self.below("Roll back by hand")
         for _ in self.members:
             self.follow(ask, self.desk)
             step = self.await_step("member remove", "--back")
@@ -59,7 +63,10 @@ class MigrationPageTest(reader.PageTest):
         self.await_step("All members run etcd. It is done", "--back")
 
     def test_finished_and_back_with_a_snapshot(self):
-        self.follow(self.below("Rolling migration") + self.below("Finish the migration"), self.desk)
+        check, = self.below("Rolling migration")
+        self.desk.write("switch", self.switch.text)
+        self.desk.do(check.text + """ --run 'ssh "root@$MEMBER_NAME" "$(cat switch)"'""")
+        self.follow(self.below("Finish by hand"), self.desk)
         self.await_step("All members run etcdd. It is done")
         self.desk.insist("etcdctl put greeting later")
         self.assert_greeting("later", self.members)
@@ -78,9 +85,15 @@ class MigrationPageTest(reader.PageTest):
             m.do("install -d -m 755 /etc/etcd && install -d -m 700 -o etcd /etc/etcd/pki")
             m.do(f"echo secret | install -m 600 -o etcd /dev/stdin {_KEY}")
             self.assertIn("Permission denied", read(m, "etcdd"))
-        self.follow(self.below("Before you start")[0], self.desk)
+        self.follow(self.below("Migrate by hand")[0], *self.members)
         for m in self.members:
             self.assertEqual([read(m, user).strip() for user in ("etcd", "etcdd")], ["secret"] * 2)
+
+    def test_etcd_keeps_running_beside_an_earlier_members_data(self):
+        m = self.members[0]
+        m.do("mkdir /var/lib/etcdd/member")
+        self.assertNotEqual(m.run(self.switch.text)[0], 0)
+        m.do("systemctl is-active etcd")
 
     def test_offline(self):
         def hashes():
@@ -90,10 +103,12 @@ class MigrationPageTest(reader.PageTest):
         before = hashes()
         self.assertEqual(len(before), 3)
         self.follow(self.below("Offline migration"), self.desk)
+        self.desk.write("switch", self.switch.text)
+        self.desk.do('for m in m1 m2 m3; do ssh root@$m "$(cat switch)" </dev/null & done; wait')
         self.assertEqual(hashes(), before)
         self.await_step("All members run etcdd. It is done")
         self.assert_greeting("hello", self.members)
 
 
 if __name__ == "__main__":
-    reader.main(MigrationPageTest)
+    reader.main(MigrationRulesPageTest)

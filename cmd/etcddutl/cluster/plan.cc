@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/etcddutl/cluster/plan_rules.h"
 #include "cmd/etcddutl/cluster/switch_plan.h"
+#include "server/base/check.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -16,6 +17,9 @@ namespace {
 constexpr char kUseNewest[] =
     ". Use the newest copy of the directory, or see docs/reference/cluster-command.md. If this is "
     "the newest, its folders may have lost lines of the file membership.log";
+
+// A plan with more steps goes round in a circle.
+constexpr size_t kStepsPerMachineMax = 64;
 
 bool HasOwnData(const Machine& m) { return m.is_installed && m.has_data; }
 
@@ -404,6 +408,7 @@ std::vector<Step> Plan(Facts facts, Allowances allows) {
     const Step step = NextStep(facts, allows);
     if (step.action == Action::kDone) return steps;
     steps.push_back(step);
+    ETCDD_CHECK(steps.size() <= kStepsPerMachineMax * (facts.machines.size() + 1));
     if (step.action == Action::kRefuse || step.peer_url.empty()) return steps;
     AssumeSuccess(step.action,
                   *std::ranges::find(facts.machines, step.peer_url, &Machine::peer_url), facts);

@@ -104,7 +104,8 @@ void AssertPreconditions(const Facts& facts, const Step& step, Allowances allows
       break;
     case Action::kRemove:
       ETCDD_CHECK((m.is_removed || m.stage == Stage::kLeft) && facts.has_quorum);
-      ETCDD_CHECK(OthersHaveQuorum(facts, m, /*is_removal=*/true));
+      ETCDD_CHECK(m.stage == Stage::kLeft ? m.service < Service::kStarting
+                                          : OthersHaveQuorum(facts, m, /*is_removal=*/true));
       break;
     case Action::kRetire:  // deletes the secrets, without which the member cannot start
       ETCDD_CHECK(m.is_removed && (facts.has_quorum ? m.role == Role::kNone : !m.has_data));
@@ -115,7 +116,8 @@ void AssertPreconditions(const Facts& facts, const Step& step, Allowances allows
                   OthersHaveQuorum(facts, m, /*is_removal=*/false));
       break;
     case Action::kLeave:
-      ETCDD_CHECK(OthersHaveQuorum(facts, m, /*is_removal=*/false));
+      ETCDD_CHECK(m.service < Service::kStarting ||
+                  OthersHaveQuorum(facts, m, /*is_removal=*/false));
       break;
     case Action::kJoinEtcd:  // sets the data aside
       ETCDD_CHECK(m.stage == Stage::kRemoved && facts.has_quorum && m.role != Role::kNone);

@@ -102,10 +102,9 @@ class SwitchPlanner {
               ", and let the user etcdd read its certificates");
   }
 
+  // A member that was migrated by hand does not show that an earlier run has saved one.
   MaybeStep Snapshot() const {
-    const bool has_begun =
-        Find(members_, [](const Machine& m) { return m.serves && m.HasEtcdd(); });
-    if (facts_.has_snapshot || has_begun) return std::nullopt;
+    if (facts_.has_snapshot || At({Stage::kSwitched}) != nullptr) return std::nullopt;
     return Do(Action::kSnapshot, *Find(members_, &Machine::serves),
               "Save a snapshot in the directory");
   }
@@ -158,8 +157,9 @@ class SwitchPlanner {
       if (stopped == nullptr) return Switch(*At({Stage::kConverting}));
       return Do(Action::kStartConversion, *stopped, "Start etcdd on ", stopped->name);
     }
-    if (const Machine* ours = Find(members_, &Machine::HasEtcdd);
-        ours != nullptr && RunsEtcd(*running) && ours->has_data) {
+    const Machine* const ours =
+        Find(members_, [](const Machine& m) { return m.HasEtcdd() && m.has_data; });
+    if (ours != nullptr && RunsEtcd(*running)) {
       return Do(Action::kRefuse, *ours, ours->name, " has etcdd already, but ",
                 facts_.full_stop_cause);
     }
@@ -167,8 +167,7 @@ class SwitchPlanner {
     const std::string cause = "all members must switch at once, because " + facts_.full_stop_cause;
     // Some members are stopped, so the others cannot be expected to serve.
     if (At({Stage::kStopping, Stage::kStopped, Stage::kConverting}) != nullptr) {
-      const MaybeStep first = At({Stage::kEtcd}) != nullptr ? Prepare() : std::nullopt;
-      return first.value_or(WithDowntime(step, cause));
+      return Prepare().value_or(WithDowntime(step, cause));
     }
     if (!allows_.downtime) return WithDowntime(step, cause);
     if (const MaybeStep first = Prepare()) return first;
@@ -187,10 +186,17 @@ class SwitchPlanner {
       if (m == nullptr) return std::nullopt;
       return Do(Action::kPromote, *m, "Promote ", m->name, " to a voter");
     }
-    if (!facts_.has_quorum || !KeepsQuorumWithout(facts_, *m, voters_)) {
-      return Do(
-          Action::kRefuse, *m, m->name, " is on its way back to etcd, and needs a quorum of ",
-          "the other members. Start those that are down with `systemctl`, and repeat the command");
+    // Once it is stopped, any quorum is one without it.
+    if (!facts_.has_quorum || (IsRunning(*m) && !KeepsQuorumWithout(facts_, *m, voters_))) {
+      // The etcd of a removed machine is not asked whether it serves.
+      const auto removed = std::ranges::find_if(
+          facts_.machines, [](const Machine& each) { return each.is_removed && IsVoter(each); });
+      return Do(Action::kRefuse, *m, m->name, " is on its way back to etcd, and needs a quorum of ",
+                "the other members. Start those that are down with `systemctl`, ",
+                removed == facts_.machines.end()
+                    ? ""
+                    : "undo the removal of " + removed->name + " with `etcddutl init add`, ",
+                "and repeat the command");
     }
     if (m->stage == Stage::kLeaving) return Leave(*m);
     if (m->stage == Stage::kLeft) {
@@ -212,6 +218,15 @@ class SwitchPlanner {
     return std::nullopt;
   }
 
+  // In a full stop, no member has started etcdd as long as one has not begun to stop.
+  bool MayOthersConvert(const Machine& m) const {
+    return !facts_.full_stop_cause.empty() && Find(members_, RunsEtcd) == nullptr &&
+           Find(members_, [&m](const Machine& other) {
+             return &other != &m &&
+                    (other.stage == Stage::kStopping || other.stage == Stage::kConverting);
+           }) != nullptr;
+  }
+
   Step Back() const {
     // Data that is still etcd's needs no new member.
     if (facts_.full_stop_cause.empty()) {
@@ -222,8 +237,10 @@ class SwitchPlanner {
       return *barred;
     }
     if (const Machine* m = At({Stage::kStopping, Stage::kConverting})) {
-      if (m->serves && m->stage == Stage::kStopping) return Resume(*m);
-      if (m->serves) return Switch(*m);  // it has converted, so this only records that
+      // It has converted, so this only records that.
+      if (m->serves && m->stage == Stage::kConverting) return Switch(*m);
+      // Its etcd may still vote, and Resume leaves that running.
+      if (m->serves || !MayOthersConvert(*m)) return Resume(*m);
       return Do(Action::kStopServers, *m, "End the switch of ", m->name);
     }
     if (const Machine* m = At({Stage::kStopped})) return Resume(*m);
@@ -268,6 +285,7 @@ void AssumeSwitchSuccess(Action action, Machine& m, Facts& facts) {
   using enum Action;
   if (action == kSnapshot) facts.has_snapshot = true;
   if (action == kFinish) facts.has_finished = true;
+  if (action == kPrepare || action == kSwitch) m.changes = facts.changes;
   if (action == kPrepare || action == kResumeEtcd || action == kJoinEtcd)
     m.stage = Stage::kPrepared;
   if (action == kStopServers || action == kLeave) {

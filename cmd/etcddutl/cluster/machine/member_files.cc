@@ -157,15 +157,18 @@ absl::Status SetAsideForEtcd(base::FileSystem& fs, const MemberPlace& etcd,
       const bool can_leave = parent == dir.MemberDir() && !base::IsVolume(fs, parent);
       ETCDD_RETURN_IF_ERROR(RenameAside(fs, kept, can_leave ? dir.root() : parent));
     }
-    ETCDD_RETURN_IF_ERROR(base::RemoveContents(fs, dir.MemberDir()));
+    ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs, dir.LockFile()));
+    // Each stays if it is a volume, or has files of the operator.
+    for (const char* name : {"snap", "wal"}) rmdir(base::JoinPath(dir.MemberDir(), name).c_str());
   }
-  // What is left is a volume, or was set aside earlier. It must not move to etcd's directory.
+  // What is left is the operator's, or was set aside earlier. It must not move to etcd's directory.
   if (!IsSameDirectory(etcd, etcdd) && fs.Exists(dir.MemberDir()) &&
       rmdir(dir.MemberDir().c_str()) != 0) {
     ETCDD_RETURN_IF_ERROR(RenameAside(fs, dir.MemberDir(), dir.root()));
   }
   // The operator may have moved etcdd's WAL since the switch.
-  if (fs.Exists(DirOf(etcd).EtcdDbFile()) || wal::Wal::Exists(fs, DirOf(etcd).WalDir())) {
+  if (fs.Exists(DirOf(etcd).EtcdDbFile()) || fs.Exists(DirOf(etcd).VersionFile()) ||
+      wal::Wal::Exists(fs, DirOf(etcd).WalDir())) {
     return absl::FailedPreconditionError(absl::StrCat("etcd must join without data, but ",
                                                       etcd.data_dir, " or ", DirOf(etcd).WalDir(),
                                                       " has some. Move it away"));

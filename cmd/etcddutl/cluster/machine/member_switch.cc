@@ -84,6 +84,8 @@ absl::Status MemberSwitch::StartConversion() {
   ETCDD_RETURN_IF_ERROR(Expect({Phase::kStopped, Phase::kConverting}));
   // The data moves before etcdd can start, so a later repetition has nothing to move.
   if (record_.phase == Phase::kStopped) {
+    // etcdd must not start on an empty mount point.
+    ETCDD_RETURN_IF_ERROR(IsConverted(*machine_.fs, etcd_, etcdd_).status());
     ETCDD_RETURN_IF_ERROR(GiveToEtcdd(*machine_.fs, etcd_, etcdd_));
     std::vector<std::string> paths = {etcdd_.data_dir};
     if (!etcdd_.wal_dir.empty()) paths.push_back(etcdd_.wal_dir);
@@ -108,10 +110,11 @@ absl::Status MemberSwitch::FailAndResume(const std::string& cause) {
 }
 
 absl::StatusOr<bool> MemberSwitch::Switch(absl::Duration timeout) {
-  if (record_.phase == Phase::kStopping) ETCDD_RETURN_IF_ERROR(Stop());
   if (record_.phase == Phase::kSwitched) return true;
-  ETCDD_RETURN_IF_ERROR(Expect({Phase::kStopped, Phase::kConverting}));
+  ETCDD_RETURN_IF_ERROR(Expect({Phase::kStopping, Phase::kStopped, Phase::kConverting}));
   if (const absl::Status started = StartConversion(); !started.ok()) {
+    // Nothing has stopped before the record exists.
+    if (!machine_.fs->Exists(machine_.record_path)) return started;
     ETCDD_RETURN_IF_ERROR(FailAndResume(std::string(started.message())));
     return true;
   }

@@ -21,6 +21,8 @@ EXEMPTIONS = [
      "nanosleep: a signal handler waits for the last lines, and may not take a lock"),
     ("banned_calls", "tests/server/net/front_door_test.cc",
      "real sockets and real time; skips, with a message, what a machine may lack: IPv6, clients"),
+    ("banned_calls", "tests/cmd/member_switch_test.cc",
+     "skips, with a message, the cases that act as other users unless it runs as root"),
     ("banned_calls", "tests/raft/conformance_test.cc",
      "skips, with a message, when etcd's conformance files are not beside the checkout"),
     ("banned_calls", "tests/server/base/pausable_work_test.cc",

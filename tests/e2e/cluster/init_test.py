@@ -398,6 +398,59 @@ class InitTest(unittest.TestCase):
                 self.assertEqual(self.x509(f"{name}/server.crt", "-pubkey"), self.output(
                     "openssl", "pkey", "-pubout", "-in", self.dir / name / "server.key"))
 
+    def write_adopted_directory(self):
+        """As `cluster adopt` leaves it: the certificates are the operator's, on the machines."""
+        listed = ",".join(f"m{n}=https://10.0.0.{n}:7001" for n in (1, 2, 3))
+        files = {"admin/etcdctl.env": "ETCDCTL_ENDPOINTS=https://10.0.0.1:4001\n"
+                                      "ETCDCTL_USER=root:secret\n"}
+        for n in 1, 2, 3:
+            settings = {"NAME": f"m{n}", "INITIAL_CLUSTER": listed, "INITIAL_CLUSTER_STATE": "auto",
+                        "INITIAL_CLUSTER_TOKEN": "token", "TAKE_OVER_ETCD_DATA": "true",
+                        "JOIN_SECRET_FILE": "/etc/etcdd/peer.secret"}
+            for name in "LISTEN_CLIENT_URLS", "ADVERTISE_CLIENT_URLS":
+                settings[name] = f"https://10.0.0.{n}:4001"
+            for name in "LISTEN_PEER_URLS", "INITIAL_ADVERTISE_PEER_URLS":
+                settings[name] = f"https://10.0.0.{n}:7001"
+            for side in "", "PEER_":
+                settings[side + "CERT_FILE"] = f"/pki/m{n}.pem"
+                settings[side + "KEY_FILE"] = f"/pki/m{n}-key.pem"
+            files[f"m{n}/etcdd.env"] = "".join(f"ETCD_{k}={v}\n" for k, v in settings.items())
+            files[f"m{n}/adopted.env"] = "UNIT=etcd.service\nSETTINGS_HASH=0\n"
+            files[f"m{n}/peer.secret"] = "ab" * 32 + "\n"
+            files[f"m{n}/install.sh"] = ""
+        for name, text in files.items():
+            (self.dir / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.dir / name).write_text(text)
+
+    def test_an_adopted_directory_says_what_replaces_each_command_of_the_ca(self):
+        self.write_adopted_directory()
+        for arguments, instead in {
+            "client app": "your own CA. Issue the client's certificate with it",
+            "revoke app": "your own CA. Revoke the certificate with it",
+            "renew": "your own CA. Renew them with it",
+            "rotate trust": "your own CA. To replace it",
+            "rebuild": "`etcddutl cluster adopt` again",
+            "add m4=10.0.0.4 --san db.example": "in the certificate from your own CA",
+        }.items():
+            self.assert_refused(arguments, instead)
+
+    def test_an_adopted_directory_gains_and_loses_members(self):
+        self.write_adopted_directory()
+        self.assertIn("on its machine first: /pki/m4-key.pem, /pki/m4.pem\n",
+                      self.init("add m4=10.0.0.4"))
+        self.assertEqual(self.secrets(), {b"ab" * 32 + b"\n"})
+        self.assertEqual(self.variables("m4/adopted.env")["UNIT"], "")
+        self.assertNotIn("ETCD_TAKE_OVER_ETCD_DATA", self.variables("m4/etcdd.env"))
+        self.init("remove m1")
+        for name in "m2", "m3", "m4":
+            self.assertEqual(self.listed(name), ["m2", "m3", "m4"])
+            self.assertRegex((self.dir / name / "membership.log").read_text(),
+                             "add m4 .*\nremove m1 ")
+        admin = self.variables("admin/etcdctl.env")
+        self.assertEqual(admin["ETCDCTL_ENDPOINTS"],
+                         ",".join(f"https://10.0.0.{n}:4001" for n in (2, 3, 4)))
+        self.assertEqual(admin["ETCDCTL_USER"], "root:secret")
+
     def test_i_still_abbreviates_import(self):
         self.assertIn("--to-wal-dir", self.output(self.command("")[0], "i", "--help"))
 

@@ -42,7 +42,8 @@ constexpr char kUser[] = "ETCDCTL_USER";
 struct SurveyedMachine {
   std::string host;
   FoundServer server;
-  init::Files files;  // those of /etc/etcdd that belong into its folder
+  init::Files files;                  // those of /etc/etcdd that belong into its folder
+  std::vector<std::string> cas = {};  // that it trusts; one of them has usually signed it too
 };
 
 class Adopter {
@@ -58,7 +59,8 @@ class Adopter {
     }
     ETCDD_ASSIGN_OR_RETURN(const init::Host address, init::ParseHost(request_.address));
     ETCDD_ASSIGN_OR_RETURN(const SurveyedMachine first, SurveyMachine("", address.text));
-    ETCDD_ASSIGN_OR_RETURN(const auto client, LogIn(first));
+    ETCDD_RETURN_IF_ERROR(LogIn(first));
+    ETCDD_ASSIGN_OR_RETURN(const auto client, Connect("", first));
     etcdserverpb::MemberListResponse list;
     ETCDD_RETURN_IF_ERROR(client->Call(&etcdserverpb::Cluster::Stub::MemberList,
                                        etcdserverpb::MemberListRequest(), &list));
@@ -104,10 +106,10 @@ class Adopter {
                 BadInput("`etcddutl init` has set it up. Use that directory, or rebuild ",
                          "it as docs/tls-cluster.md shows"));
     }
-    // The CA that signs the clients usually signs the members too.
-    const auto ca = machine.server.variables.find("ETCD_TRUSTED_CA_FILE");
-    if (members_ca_.empty() && ca != machine.server.variables.end()) {
-      ETCDD_ASSIGN_OR_RETURN(members_ca_, FileOfMachine(look, ca->second));
+    for (const char* variable : {"ETCD_TRUSTED_CA_FILE", "ETCD_PEER_TRUSTED_CA_FILE"}) {
+      if (!machine.server.variables.contains(variable)) continue;
+      ETCDD_ASSIGN_OR_RETURN(machine.cas.emplace_back(),
+                             FileOfMachine(look, machine.server.variables.at(variable)));
     }
     return machine;
   }
@@ -125,45 +127,54 @@ class Adopter {
     return NewClient(options_, admin, {endpoint}, /*timeout_part=*/10);
   }
 
-  absl::Status TakeAdminFiles() {
+  absl::Status SetAdminFile(const char* file, const std::string& content) {
+    admin_files_[file] = content;
+    return base::WriteWhole(*disk_, scratch_->PathOf(file), content);
+  }
+
+  absl::Status TakeAdminFlags() {
+    ETCDD_ASSIGN_OR_RETURN(scratch_, ScratchDir::Make(ScratchParent(""), "$TMPDIR"));
     for (const auto& [file, path] : {std::pair(init::kCaCertificate, request_.ca_file),
                                      std::pair(init::kClientCertificate, request_.certificate_file),
                                      std::pair(init::kClientKey, request_.key_file)}) {
       if (path.empty()) continue;
-      ETCDD_ASSIGN_OR_RETURN(admin_files_[file], base::ReadFile(*disk_, path));
+      ETCDD_ASSIGN_OR_RETURN(const std::string content, base::ReadFile(*disk_, path));
+      ETCDD_RETURN_IF_ERROR(SetAdminFile(file, content));
     }
-    if (!members_ca_.empty()) admin_files_.emplace(init::kCaCertificate, members_ca_);
-    ETCDD_ASSIGN_OR_RETURN(scratch_, ScratchDir::Make(ScratchParent(""), "$TMPDIR"));
-    for (const auto& [file, content] : admin_files_) {
-      ETCDD_RETURN_IF_ERROR(base::WriteWhole(*disk_, scratch_->PathOf(file), content));
-    }
-    return absl::OkStatus();
+    if (request_.skips_verification) login_["ETCDCTL_INSECURE_SKIP_TLS_VERIFY"] = "true";
+    return request_.user.empty() ? absl::OkStatus() : TakeUser(request_.user);
   }
 
   // Later commands add and remove members, which only root may.
-  absl::StatusOr<std::unique_ptr<client::Client>> LogIn(const SurveyedMachine& first) {
-    ETCDD_RETURN_IF_ERROR(TakeAdminFiles());
-    if (request_.skips_verification) login_["ETCDCTL_INSECURE_SKIP_TLS_VERIFY"] = "true";
-    if (!request_.user.empty()) ETCDD_RETURN_IF_ERROR(TakeUser(request_.user));
-    while (true) {
-      ETCDD_ASSIGN_OR_RETURN(auto client, Connect("", first));
-      etcdserverpb::AuthUserListResponse users;
-      const absl::Status asked = client->Call(&etcdserverpb::Auth::Stub::UserList,
-                                              etcdserverpb::AuthUserListRequest(), &users);
-      if (asked.ok()) return client;
-      if (absl::IsUnavailable(asked) || absl::IsDeadlineExceeded(asked)) {
-        return At(
-            "", first.host,
-            BadInput("its member does not answer this workstation: ", asked.message(),
-                     ". Give the address of a voter that has a leader. With TLS, give --cacert, ",
-                     "--cert and --key as for etcdctl"));
-      }
-      if (login_.contains(kUser) || isatty(STDIN_FILENO) == 0) {
-        return BadInput("the cluster refuses this workstation: ", asked.message(),
-                        ". Give a user with the role root, as in --user root:PASSWORD");
-      }
-      ETCDD_RETURN_IF_ERROR(TakeUser(init::kAdminUser));
+  absl::Status AskAsRoot(const SurveyedMachine& machine) {
+    ETCDD_ASSIGN_OR_RETURN(const auto client, Connect("", machine));
+    etcdserverpb::AuthUserListResponse users;
+    return client->Call(&etcdserverpb::Auth::Stub::UserList, etcdserverpb::AuthUserListRequest(),
+                        &users);
+  }
+
+  absl::Status LogIn(const SurveyedMachine& first) {
+    ETCDD_RETURN_IF_ERROR(TakeAdminFlags());
+    absl::Status asked = AskAsRoot(first);
+    for (const std::string& ca : first.cas) {
+      if (!request_.ca_file.empty() || !absl::StrContains(asked.message(), "unknown authority"))
+        break;
+      ETCDD_RETURN_IF_ERROR(SetAdminFile(init::kCaCertificate, ca));
+      asked = AskAsRoot(first);
     }
+    if (absl::IsUnavailable(asked) || absl::IsDeadlineExceeded(asked)) {
+      return At("", first.host,
+                BadInput("its member does not answer this workstation: ", asked.message(),
+                         ". Give the address of a voter that has a leader. With TLS, give ",
+                         "--cacert, --cert and --key as for etcdctl"));
+    }
+    if (!asked.ok() && !login_.contains(kUser) && isatty(STDIN_FILENO) != 0) {
+      ETCDD_RETURN_IF_ERROR(TakeUser(init::kAdminUser));
+      asked = AskAsRoot(first);
+    }
+    if (asked.ok()) return asked;
+    return BadInput("the cluster refuses this workstation: ", asked.message(),
+                    ". Give a user with the role root, as in --user root:PASSWORD");
   }
 
   absl::Status TakeUser(const std::string& user) {
@@ -275,7 +286,6 @@ class Adopter {
   const std::unique_ptr<base::FileSystem> disk_ = base::NewPosixFileSystem();
   std::unique_ptr<ScratchDir> scratch_;  // the client reads admin_files_ there
   Tunnels tunnels_;
-  std::string members_ca_;
   init::Files admin_files_;
   init::Variables login_;
   std::vector<FoundMember> members_;

@@ -145,17 +145,22 @@ RemoteShell* Fleet::Connect(const DesiredMember& member, const DesiredState& des
   return shell.get();
 }
 
-Fleet::Answer Fleet::Ask(const DesiredMember& member, const DesiredState& desired) const {
+Fleet::Answer Fleet::Ask(const DesiredMember& member, const DesiredState& desired,
+                         std::unique_ptr<client::Client>& client) const {
   Answer answer;
-  const auto client = NewClient(options_, desired.admin, {member.client_url});
-  answer.status = client.status();
-  if (!answer.status.ok()) return answer;
-  answer.status = (*client)->Call(&etcdserverpb::Maintenance::Stub::Status,
-                                  etcdserverpb::StatusRequest(), &answer.own);
+  // A login with a password costs the cluster a hash and a write, so its token is kept.
+  if (client == nullptr || client->options().user.empty()) {
+    auto made = NewClient(options_, desired.admin, {member.client_url});
+    answer.status = made.status();
+    if (!answer.status.ok()) return answer;
+    client = *std::move(made);
+  }
+  answer.status = client->Call(&etcdserverpb::Maintenance::Stub::Status,
+                               etcdserverpb::StatusRequest(), &answer.own);
   if (!answer.status.ok()) return answer;
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
-  answer.status = (*client)->Call(&ClusterStub::MemberList, request, &answer.list);
+  answer.status = client->Call(&ClusterStub::MemberList, request, &answer.list);
   // etcd 3.4 answers that without a quorum too.
   if (answer.status.ok() && answer.own.leader() == 0)
     answer.status = absl::UnavailableError("it has no leader");
@@ -177,6 +182,7 @@ absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Obstacles ob
           member.name, " has the machine of another member. Check its address and --ssh-host"));
     }
     reading.hosts.push_back({member, shell, Probe()});
+    clients_.try_emplace(shell);
     if (!shell->status().ok()) continue;
     ETCDD_ASSIGN_OR_RETURN(reading.hosts.back().desired.client_url,
                            tunnels_.Reach(options_, member.name, member.host, member.client_url));
@@ -218,7 +224,7 @@ absl::Status Fleet::Look(const std::vector<DesiredMember>& members, Obstacles ob
     if (m.IsReached() && (!m.is_installed || m.service < Service::kStarting)) {
       answers[first + i].status = absl::UnavailableError("no member runs");
     } else {
-      answers[first + i] = Ask(host.desired, reading.desired);
+      answers[first + i] = Ask(host.desired, reading.desired, clients_.at(host.shell));
       host.status = answers[first + i].own;
     }
   });

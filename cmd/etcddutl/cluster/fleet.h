@@ -99,7 +99,8 @@ class Fleet {
 
   absl::StatusOr<Reading> ReadWith(Obstacles obstacles);
   RemoteShell* Connect(const DesiredMember& member, const DesiredState& desired);
-  Answer Ask(const DesiredMember& member, const DesiredState& desired) const;
+  Answer Ask(const DesiredMember& member, const DesiredState& desired,
+             std::unique_ptr<client::Client>& client) const;
   absl::Status Look(const std::vector<DesiredMember>& members, Obstacles obstacles,
                     Reading& reading, std::vector<Answer>& answers);
   static void DescribeCluster(const std::vector<Answer>& answers, Reading& reading);
@@ -110,6 +111,7 @@ class Fleet {
   std::map<std::string, std::unique_ptr<RemoteShell>> shells_;  // by destination
   std::map<const RemoteShell*, std::string> lock_faults_;       // of those without their lock
   Tunnels tunnels_;
+  std::map<const RemoteShell*, std::unique_ptr<client::Client>> clients_;  // may be null
 };
 
 // Calls `work` for each number below `count`, each on a thread of its own.

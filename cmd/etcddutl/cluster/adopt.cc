@@ -99,6 +99,11 @@ class Adopter {
                              init::kMembershipLog, init::kAdoption, init::kInstalledCopy}) {
       ETCDD_ASSIGN_OR_RETURN(machine.files[file], FileOfMachine(look, init::Installed(file)));
     }
+    for (const auto& [file, path] : SecretsOf(machine.server)) {
+      ETCDD_ASSIGN_OR_RETURN(machine.files[file], FileOfMachine(look, path));
+      if (machine.files[file].empty())
+        return At(name, host, BadInput(ForTerminal(path), " is missing or empty"));
+    }
     const bool is_installed = !machine.files.extract(init::kInstalledCopy).mapped().empty();
     std::erase_if(machine.files, [](const auto& each) { return each.second.empty(); });
     if (is_installed && !machine.files.contains(init::kAdoption)) {
@@ -165,8 +170,8 @@ class Adopter {
     if (absl::IsUnavailable(asked) || absl::IsDeadlineExceeded(asked)) {
       return At("", first.host,
                 BadInput("its member does not answer this workstation: ", asked.message(),
-                         ". Give the address of a voter that has a leader. With TLS, give ",
-                         "--cacert, --cert and --key as for etcdctl"));
+                         ". Open that port to it, and give the address of a voter that has a ",
+                         "leader. With TLS, give --cacert, --cert and --key as for etcdctl"));
     }
     if (!asked.ok() && !login_.contains(kUser) && isatty(STDIN_FILENO) != 0) {
       ETCDD_RETURN_IF_ERROR(TakeUser(init::kAdminUser));
@@ -238,6 +243,8 @@ class Adopter {
     for (const SurveyedMachine& machine : machines_) {
       for (const auto& [file, content] : machine.files) shared[file] = content;
     }
+    // An archive that the members keep already may have no key.
+    if (!cluster.front().variables.contains("ETCD_BACKUP_KEY_FILE")) shared.erase(init::kBackupKey);
     init::Files all = init::InFolder(init::kAdminFolder, admin_files_);
     all[base::JoinPath(init::kAdminFolder, init::kClientSettings)] =
         init::ClientSettingsText(init::EndpointsOf(cluster), admin_files_, login_);
@@ -271,12 +278,14 @@ class Adopter {
       if (!server.is_etcdd) releases[members_[i].name] = server.release;
     }
     for (const std::string& note : adopted.notes) Say(ForTerminal(note));
+    if (!releases.empty())
+      Say("If a tool such as Ansible manages etcd there, turn that off before the switch");
     const std::string cause = FullStopCause(releases);
     if (!cause.empty()) Say("All members must switch at once, because " + cause);
     const bool needs_downtime =
         !cause.empty() || std::ranges::count(members_, false, &FoundMember::is_learner) < 3;
     std::fputs(init::StepsAfterAdopt(options_.dir, login_.contains(kUser),
-                                     adopted.members.front().config.backup.url, needs_downtime)
+                                     adopted.members.front().config.backup, needs_downtime)
                    .c_str(),
                stdout);
   }

@@ -1,6 +1,7 @@
 #include "cmd/etcddutl/cluster/adopted_settings.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -75,16 +76,39 @@ void AddMetricsUrl(const FoundMember& member, Variables& variables) {
 
 absl::Status AddBackup(const init::ClusterOptions& options, Variables& variables) {
   if (options.backup_url.empty()) return absl::OkStatus();
-  if (ValueOr(variables, "ETCD_BACKUP_URL", options.backup_url.c_str()) != options.backup_url) {
-    return BadInput("it has another backup already. Leave out --backup-url");
+  const std::string present = ValueOr(variables, "ETCD_BACKUP_URL");
+  if (present.empty()) variables.merge(init::BackupVariables(options));
+  if (present.empty() || present == options.backup_url) return absl::OkStatus();
+  return BadInput("it has another backup already. Leave out --backup-url");
+}
+
+// The variables that name a secret, by its name in a member's folder.
+std::map<std::string, const char*> SecretVariables(const Variables& variables) {
+  const bool has_peer_secret = variables.contains("ETCD_PEER_TLS_SECRET_FILE");
+  std::map<std::string, const char*> names = {
+      {init::kPeerSecret, has_peer_secret ? "ETCD_PEER_TLS_SECRET_FILE" : "ETCD_JOIN_SECRET_FILE"},
+      {init::kBackupKey, "ETCD_BACKUP_KEY_FILE"},
+      {init::kBackupCredentials, "AWS_SHARED_CREDENTIALS_FILE"}};
+  std::erase_if(names, [&](const auto& each) { return ValueOr(variables, each.second).empty(); });
+  return names;
+}
+
+// etcdd also reads variables that are not flags.
+Variables AllVariables(const FoundServer& server) {
+  Variables variables = server.variables;
+  for (const auto& [name, value] :
+       InstalledVariables(server.is_etcdd ? server.etcdd_settings : "")) {
+    if (!name.starts_with("ETCD_") || name.starts_with(cmd::kRootPassword))
+      variables.emplace(name, value);
   }
-  variables.merge(init::BackupVariables(options));
-  return absl::OkStatus();
+  return variables;
 }
 
 absl::StatusOr<Variables> OwnSettings(const FoundMember& member, AdoptedSettings& adopted) {
   const FoundServer& server = member.server;
-  Variables variables = server.variables;
+  Variables variables = AllVariables(server);
+  for (const auto& [file, name] : SecretVariables(variables))
+    variables[name] = init::Installed(file.c_str());
   ETCDD_ASSIGN_OR_RETURN(const server::Url peer_url, server::ParseUrl(member.peer_urls.front()));
   ETCDD_ASSIGN_OR_RETURN(const init::Host host, init::ParseHost(peer_url.host));
   ETCDD_ASSIGN_OR_RETURN(const auto client_urls, AdvertisedUrls(server, host));
@@ -95,12 +119,7 @@ absl::StatusOr<Variables> OwnSettings(const FoundMember& member, AdoptedSettings
     return each.first.starts_with("ETCD_DISCOVERY") ||
            each.first.starts_with("ETCD_FORCE_NEW_CLUSTER");
   });
-  if (server.is_etcdd) {
-    for (const auto& [name, value] : InstalledVariables(server.etcdd_settings)) {
-      if (name.starts_with("ETCD_") && !name.starts_with(cmd::kRootPassword)) continue;
-      variables.emplace(name, value);
-    }
-  } else {
+  if (!server.is_etcdd) {
     variables["ETCD_TAKE_OVER_ETCD_DATA"] = "true";
     if (server.can_move_data) variables.erase("ETCD_DATA_DIR");
     LogToJournal(member.name, variables, adopted);
@@ -161,6 +180,13 @@ absl::StatusOr<AdoptedSettings> AdoptSettings(const std::vector<FoundMember>& fo
   }
   ETCDD_RETURN_IF_ERROR(init::CheckCluster(init::MembersOf(adopted.members)));
   return adopted;
+}
+
+std::map<std::string, std::string> SecretsOf(const FoundServer& server) {
+  const Variables variables = AllVariables(server);
+  std::map<std::string, std::string> paths;
+  for (const auto& [file, name] : SecretVariables(variables)) paths[file] = variables.at(name);
+  return paths;
 }
 
 absl::StatusOr<server::Url> ClientUrlOf(const FoundServer& server, const init::Host& address) {

@@ -4,6 +4,7 @@
 //
 // Thread-safe: no state.
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,10 @@ struct AdoptedSettings {
 absl::StatusOr<AdoptedSettings> AdoptSettings(const std::vector<FoundMember>& found,
                                               const init::ClusterOptions& options,
                                               const std::string& new_token);
+
+// The paths of a server's secrets, by their names in a member's folder. Its settings will name the
+// folder's copies.
+std::map<std::string, std::string> SecretsOf(const FoundServer& server);
 
 // The URL at which clients reach that server. `address` is one of its machine.
 absl::StatusOr<server::Url> ClientUrlOf(const FoundServer& server, const init::Host& address);

@@ -51,7 +51,7 @@ class Applier {
 
   absl::Status Run() {
     absl::Status result = TakeSteps();
-    if (result.ok() || !is_full_stop_unconverted_) return result;
+    if (failed_conversion_.empty() || !CanAllResumeEtcd()) return result;
     // No member can go on alone, so the cluster returns to etcd.
     allows_.goal = Goal::kEtcd;
     taken_.clear();
@@ -73,11 +73,10 @@ class Applier {
           Say(has_changed_ ? "All members run etcd" : "All members run etcd. Nothing was changed");
         return absl::OkStatus();
       }
-      if (step.action == Action::kDone && has_unchecked_switch_) {
-        const Step last = {Action::kSwitch, reading.facts.machines.front().peer_url, ""};
-        ETCDD_ASSIGN_OR_RETURN(const bool passes, PassesChecks(last, reading));
-        if (!passes) continue;
-        has_unchecked_switch_ = false;
+      if (step.action == Action::kDone &&
+          std::ranges::any_of(reading.hosts, &Host::is_uncompared) && !options_.is_dry_run) {
+        ETCDD_RETURN_IF_ERROR(CompareHashes(reading));
+        continue;
       }
       if (step.action == Action::kDone) {
         const std::vector<BackupCheck> backups = fleet_.CheckBackups(reading);
@@ -171,6 +170,23 @@ class Applier {
     return true;
   }
 
+  absl::Status CompareHashes(const Reading& reading) {
+    const Step last = {Action::kSwitch, reading.facts.machines.front().peer_url, ""};
+    ETCDD_ASSIGN_OR_RETURN(const bool passes, PassesChecks(last, reading));
+    for (const Host& host : reading.hosts) {
+      if (passes && host.is_uncompared) ETCDD_RETURN_IF_ERROR(Call(host, {"forget_uncompared"}));
+    }
+    return absl::OkStatus();
+  }
+
+  // Whether all members were to switch at once, and none has converted its data.
+  bool CanAllResumeEtcd() {
+    const absl::StatusOr<Reading> reading = Read();
+    const auto has_converted = [](const Host& host) { return host.probe.Has("etcdd-data"); };
+    return reading.ok() && !reading->facts.full_stop_cause.empty() &&
+           std::ranges::none_of(reading->hosts, has_converted);
+  }
+
   absl::Status ChangeMembers(Action action, const Reading& reading, const Host& host) const {
     if (action == Action::kAdmit) return fleet_.AddLearner(reading, host);
     return action == Action::kPromote ? fleet_.PromoteLearner(reading, host)
@@ -236,6 +252,15 @@ class Applier {
                        reading.facts.cluster_fault, "). Check its client port, and the folder ",
                        init::kAdminFolder));
     }
+    if (std::ranges::any_of(machines, [](const Machine& m) {
+          return !m.HasEtcdd() && m.service == Service::kReady;
+        })) {
+      return absl::UnavailableError(absl::StrCat("the cluster does not answer this workstation (",
+                                                 reading.facts.cluster_fault,
+                                                 "). Check that most members run, their client "
+                                                 "port, and the password and files in the folder ",
+                                                 init::kAdminFolder));
+    }
     std::string text = absl::StrCat("the cluster has no quorum", waited, ". ", kWithoutQuorum);
     const bool has_stopped = std::ranges::any_of(machines, [](const Machine& m) {
       return !m.is_removed && m.is_installed && m.service < Service::kStarting;
@@ -272,6 +297,11 @@ class Applier {
     if (step.action == kEnable) return Call(host, {"enable_member"});
     if (step.action == kDeleteCopy || step.action == kRetire) {
       std::vector<std::string> words = host.probe.CopiedFolders(reading.desired.token);
+      if (step.action == kRetire && reading.desired.is_adopted) {
+        Say(absl::StrCat(
+            "Warning: ", host.desired.name,
+            " keeps the certificates and keys from your own CA. Delete or revoke them"));
+      }
       words.insert(words.begin(), step.action == kRetire ? "retire" : "delete_copies");
       return Call(host, std::move(words));
     }
@@ -286,16 +316,11 @@ class Applier {
     if (step.action == kPrepare || (converts && host.lacks_install)) {
       ETCDD_RETURN_IF_ERROR(Install(step, host));
     }
+    if (converts && !host.is_uncompared) ETCDD_RETURN_IF_ERROR(Call(host, {"record_uncompared"}));
     absl::Status done = TakeSwitchStep(step.action, options_, reading, host);
-    const Facts& facts = reading.facts;
-    is_full_stop_unconverted_ = !facts.full_stop_cause.empty() &&
-                                absl::IsFailedPrecondition(done) && step.action >= kStopServers &&
-                                step.action <= kSwitch &&
-                                std::ranges::none_of(facts.machines, &Machine::HasEtcdd);
+    if (converts && absl::IsFailedPrecondition(done)) failed_conversion_ = step.peer_url;
     has_snapshot_ |= step.action == kSnapshot;
     has_finished_ |= step.action == kFinish;
-    has_unchecked_switch_ |= step.action == kSwitch;
-    can_go_back_ |= step.action == kSwitch && facts.full_stop_cause.empty() && !step.loses_quorum;
     return done;
   }
 
@@ -441,7 +466,10 @@ class Applier {
       Say(absl::StrCat("Warning: ", m.name, " is a standby, but votes. ", kHowToStopVoting));
       result = "All other steps are done";
     }
-    if (can_go_back_ && !has_finished_) {
+    const auto has_switched = [this](const Machine& m) {
+      return m.stage == Stage::kSwitched && taken_.contains({Action::kSwitch, m.peer_url, false});
+    };
+    if (std::ranges::any_of(reading.facts.machines, has_switched) && !has_finished_) {
       Say("To go back to etcd, run this command with --back. To make the switch final, use "
           "--finish");
     }
@@ -469,10 +497,8 @@ class Applier {
   // For the switch from etcd.
   bool has_snapshot_ = false;
   bool has_finished_ = false;
-  bool has_unchecked_switch_ = false;
-  bool can_go_back_ = false;
-  bool is_full_stop_unconverted_ = false;  // a step has failed while no member has etcdd
-  bool is_approved_ = false;               // the steps only undo approved ones
+  std::string failed_conversion_;  // the peer URL of that member
+  bool is_approved_ = false;       // the steps only undo approved ones
 };
 
 }  // namespace

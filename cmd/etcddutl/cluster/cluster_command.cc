@@ -164,7 +164,8 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
   apply
       .add_flag_callback(
           "--finish", [flags] { flags->goal = cluster::Goal::kFinished; },
-          "Make the switch from etcd final: raise the cluster version, which ends --back")
+          "Make the switch from etcd final: raise the cluster version, so that an older etcd "
+          "cannot come back")
       ->excludes("--back");
   apply.add_flag("--overwrite", flags->options.overwrites,
                  "Replace settings, certificates and secrets that another copy of the directory "

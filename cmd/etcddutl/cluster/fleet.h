@@ -36,10 +36,11 @@ struct Host {
   Probe probe;
   uint64_t member_id = 0;  // 0: the cluster does not list it
   etcdserverpb::StatusResponse status = {};
-  // These three are for a machine that came from etcd.
+  // These are for a machine that came from etcd.
   SwitchRecord record = {};       // before its switch, only what etcd is
   std::string etcd_release = {};  // empty unless etcd runs
-  bool lacks_install = false;     // it has no etcdd yet, and the folder or package has changed
+  bool lacks_install = false;     // no server runs, and the folder or package has changed
+  bool is_uncompared = false;     // its hash has not been compared since its switch
 };
 
 struct Reading {

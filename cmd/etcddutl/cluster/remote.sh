@@ -178,6 +178,10 @@ keep_found_settings() {
   sync /etc/etcdd
 }
 
+# This file exists from a member's switch until the hashes of all members have been equal.
+record_uncompared() { record /etc/etcdd/.uncompared ''; }
+forget_uncompared() { rm -f /etc/etcdd/.uncompared; }
+
 # revoke LIST. It needs neither the settings nor a program of etcdd.
 revoke() {
   list=/etc/etcdd/clients.crl
@@ -200,7 +204,7 @@ retire() {
   run_tool set-aside --env-file $settings --yes || true
   delete_copies "$@"
   rm -rf /etc/etcdd/*
-  rm -f $settings
+  rm -f $settings $units/etcdd-allow.* $units/etcdd.service.d/own-certificates.conf
   rm -rf /etc/etcdd
   sync /etc "${settings%/*}" # such a machine is often switched off next
 }

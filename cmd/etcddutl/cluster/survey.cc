@@ -1,6 +1,7 @@
 #include "cmd/etcddutl/cluster/survey.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <filesystem>
 #include <map>
@@ -12,7 +13,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
@@ -31,7 +31,6 @@ namespace etcdd::utl::cluster {
 namespace {
 
 constexpr char kByHand[] = "Switch it by hand, as docs/reference/migration-rules.md shows";
-constexpr int kPortMax = 65535;
 
 template <typename... Parts>
 absl::Status Obstacle(const Parts&... parts) {
@@ -58,30 +57,44 @@ std::string Absolute(const std::string& directory, const std::string& path) {
 
 absl::Status CheckItIsAService(const Probe& facts) {
   const std::string group = facts.Value("control-group");
-  if (facts.Has("static-pod") || absl::StrContains(group, "kubepods")) {
+  const bool is_on_host = facts.Value("servers") != "0";
+  if (absl::StrContains(group, "kubepods") || facts.Has("static-pod") ||
+      (!is_on_host && facts.Has("pod"))) {
     return Obstacle(
         "etcd runs in a pod. For kubeadm's static pods see docs/kubernetes.md, and for ",
         "a Helm chart docs/helm.md");
   }
-  if (facts.Value("servers") == "0") {
+  const auto is_set = [&facts](const char* property) { return !facts.Value(property).empty(); };
+  if ((!is_on_host && facts.Has("container")) ||
+      std::ranges::any_of(std::array{"RootDirectory", "RootImage", "NetworkNamespacePath"},
+                          is_set)) {
+    return Obstacle("etcd runs in a container. Replace its image, as ",
+                    "docs/reference/migration-rules.md shows");
+  }
+  if (!is_on_host) {
     return Obstacle("no etcd runs there. Start it, or remove that member from the cluster");
   }
   if (facts.Value("servers") != "1") {
     return Obstacle("it runs several members, and the service etcdd runs one. ", kByHand);
   }
-  if (facts.Has("container") || !facts.Value("RootDirectory").empty() ||
-      !facts.Value("RootImage").empty()) {
-    return Obstacle("etcd runs in a container. Replace its image, as ",
-                    "docs/reference/migration-rules.md shows");
-  }
   if (!group.ends_with(".service") || absl::StrContains(group, "/user@")) {
-    return Obstacle("etcd is no system service of systemd. ", kByHand);
+    return Obstacle("etcd does not run as a system service of systemd. ", kByHand);
+  }
+  if (facts.Has("shared-unit")) {
+    return Obstacle("etcd runs inside ", group.substr(group.rfind('/') + 1),
+                    ", whose other programs would stop with it. For k0s and the like see ",
+                    "docs/distributions.md. ", kByHand);
   }
   return absl::OkStatus();
 }
 
 absl::Status CheckUnitOfEtcd(const Probe& facts, const std::string& unit) {
   if (facts.Value("DynamicUser") == "yes") return Obstacle(unit, " has a DynamicUser. ", kByHand);
+  if (!facts.Value("IPAddressDeny").empty() && !facts.Has("etcdd-filters-addresses")) {
+    return Obstacle(unit,
+                    " keeps clients out with IPAddressDeny=. Copy its IPAddress* lines, below ",
+                    "[Service], into a file /etc/systemd/system/etcdd.service.d/NAME.conf");
+  }
   for (const char* property : {"RequiredBy", "BoundBy", "ConsistsOf"}) {
     if (facts.Value(property).empty()) continue;
     return Obstacle(facts.Value(property), " would stop with ", unit, ". Replace its Requires=, ",
@@ -171,7 +184,7 @@ absl::Status InspectData(LookAtMachine look, FoundServer& found) {
   const Probe facts(output);
   found.can_move_data = facts.Value("can-move") == "yes";
   if (!facts.Has("database")) {
-    return Obstacle(etcd.data_dir, "/member/snap/db is no regular file. ", kByHand);
+    return Obstacle(etcd.data_dir, "/member/snap/db is not a regular file. ", kByHand);
   }
   if (facts.Has("earlier-switch") || (facts.Has("other-member") && found.can_move_data)) {
     return Obstacle(facts.Has("earlier-switch") ? etcd.data_dir + "/member/member.etcd"
@@ -218,11 +231,13 @@ absl::StatusOr<FoundServer> Survey(LookAtMachine look) {
   // An upgrade of the package may have replaced the file.
   service.program = std::string(absl::StripSuffix(LineOf(facts, "program"), " (deleted)"));
   service.groups = std::string(absl::StripAsciiWhitespace(facts.Value("groups")));
-  found.release = ReleaseInVersionText(facts.FileText("version"));
+  service.release = found.release = ReleaseInVersionText(facts.FileText("version"));
   found.is_etcdd = absl::StrContains(facts.FileText("version"), "etcdd Version: ");
   found.etcdd_settings = facts.FileText("settings");
-  for (int port = 1; port <= kPortMax; ++port) {
-    if (facts.Has(absl::StrFormat("port:%04X", port))) found.ports.insert(port);
+  for (absl::string_view line : absl::StrSplit(output, '\n')) {
+    int port = 0;
+    if (absl::ConsumePrefix(&line, "port:") && absl::SimpleHexAtoi(line, &port))
+      found.ports.insert(port);
   }
   const auto level = membership::ParseVersion(found.release);
   if (!absl::SimpleAtoi(facts.Value("user"), &service.user) ||

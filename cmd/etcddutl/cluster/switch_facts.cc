@@ -66,6 +66,7 @@ absl::Status DescribeStage(Host& host, Machine& m, bool has_package, absl::Durat
   ETCDD_ASSIGN_OR_RETURN(const std::string output,
                          host.shell->Look({"probe_switch", unit}, timeout));
   const Probe facts(output);
+  host.is_uncompared = facts.Has("uncompared");
   const bool can_switch = facts.Has("can-switch");
   Service of_etcd = ServiceOf(facts.Value("ActiveState"), facts.Value("SubState"));
   if (of_etcd == Service::kStopped && !facts.Value("Job").empty()) of_etcd = Service::kStarting;
@@ -97,7 +98,8 @@ absl::Status DescribeStage(Host& host, Machine& m, bool has_package, absl::Durat
     m.service = std::max(m.service, of_etcd);
   m.is_installed = m.has_data = true;
   m.is_disabled = m.has_copied_secrets = false;
-  host.lacks_install = !std::exchange(m.restart_cause, "").empty();
+  host.lacks_install =
+      !std::exchange(m.restart_cause, "").empty() && m.service < Service::kStarting;
   m.stale_files.clear();
   m.missing_files.clear();
   return absl::OkStatus();

@@ -66,12 +66,13 @@ std::string StepsAfterCreate(const std::string& dir, const std::vector<Member>& 
 }
 
 std::string StepsAfterAdopt(const std::string& dir, bool has_password,
-                            const std::string& backup_url, bool needs_downtime) {
+                            const server::BackupConfig& backup, bool needs_downtime) {
   return absl::StrCat(
       "Wrote ", dir,
       ", and changed nothing on the machines. Keep it safe, and off the members: it gives access "
       "to all data",
-      has_password ? ", and has the password" : "", ".\n", NoteOnBackup(backup_url),
+      has_password ? ", and has the password" : "", ".\n",
+      !backup.url.empty() && backup.key_file.empty() ? "" : NoteOnBackup(backup.url),
       ApplyCommand(dir,
                    absl::StrCat(kWithPackage, needs_downtime ? " --allow-downtime" : "").c_str()));
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "cmd/etcddutl/init/members.h"
+#include "server/config/config.h"
 
 namespace etcdd::utl::init {
 
@@ -22,7 +23,7 @@ struct Recipients {
 std::string StepsAfterCreate(const std::string& dir, const std::vector<Member>& members,
                              const std::string& backup_url);
 std::string StepsAfterAdopt(const std::string& dir, bool has_password,
-                            const std::string& backup_url, bool needs_downtime);
+                            const server::BackupConfig& backup, bool needs_downtime);
 // `own_files` are those that the operator must put on the machine.
 std::string StepsAfterAdd(const std::string& dir, const std::string& name,
                           const std::vector<Member>& members, bool is_rotating,

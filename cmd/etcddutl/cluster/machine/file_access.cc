@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/etcddutl/cluster/machine/services.h"
 #include "server/base/status_macros.h"
 
@@ -63,11 +64,26 @@ void AddToAcl(uint32_t user, uint16_t permission, mode_t mode, std::vector<AclEn
                     [](const AclEntry& each) { return std::tuple(each.e_tag, each.e_id); });
 }
 
+bool Passes(Account account, const std::string& groups, const char* test, const std::string& path) {
+  return RunProgram({"setpriv", absl::StrCat("--reuid=", account.user),
+                     absl::StrCat("--regid=", account.group),
+                     groups.empty() ? "--init-groups"
+                                    : "--groups=" + absl::StrReplaceAll(groups, {{" ", ","}}),
+                     "test", test, path})
+      .ok();
+}
+
+bool OwnsDirectoryAbove(Account account, std::filesystem::path path) {
+  while (path.has_relative_path()) {
+    path = path.parent_path();
+    struct stat found {};
+    if (stat(path.c_str(), &found) == 0 && found.st_uid == account.user) return true;
+  }
+  return false;
+}
+
 absl::Status Allow(Account account, const std::string& path, uint16_t permission) {
-  const auto has_access = RunProgram({"setpriv", absl::StrCat("--reuid=", account.user),
-                                      absl::StrCat("--regid=", account.group), "--init-groups",
-                                      "test", permission == ACL_READ ? "-r" : "-x", path});
-  if (has_access.ok()) return absl::OkStatus();
+  if (Passes(account, "", permission == ACL_READ ? "-r" : "-x", path)) return absl::OkStatus();
   struct stat found {};
   if (stat(path.c_str(), &found) != 0) {
     return absl::FailedPreconditionError(
@@ -89,7 +105,12 @@ absl::Status Allow(Account account, const std::string& path, uint16_t permission
 
 }  // namespace
 
+bool CanRead(Account account, const std::string& path, const std::string& groups) {
+  return Passes(account, groups, "-r", path);
+}
+
 absl::Status AllowPassage(Account account, const std::string& path) {
+  if (OwnsDirectoryAbove(account, path)) return absl::OkStatus();
   std::error_code absent;
   // The target of a link has other directories above it.
   for (const std::filesystem::path& each :
@@ -105,6 +126,7 @@ absl::Status AllowPassage(Account account, const std::string& path) {
 }
 
 absl::Status AllowReading(Account account, const std::string& path) {
+  if (OwnsDirectoryAbove(account, path) || CanRead(account, path, "")) return absl::OkStatus();
   ETCDD_RETURN_IF_ERROR(AllowPassage(account, path));
   return Allow(account, path, ACL_READ);
 }

@@ -17,9 +17,13 @@ struct Account {
   uint32_t group = 0;
 };
 
+// `groups` are numbers with blanks between them. Empty: those that the system lists for the user.
+bool CanRead(Account account, const std::string& path, const std::string& groups);
+
 // Lets the user pass through the directories above `path`. Both change only what is in the way.
 absl::Status AllowPassage(Account account, const std::string& path);
-// Also lets it read that file.
+// Also lets it read that file, unless the user owns a directory above it, and so could make the
+// path lead anywhere.
 absl::Status AllowReading(Account account, const std::string& path);
 
 }  // namespace etcdd::utl::cluster

@@ -5,10 +5,13 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <filesystem>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -55,17 +58,33 @@ absl::Status AllowDirectory(base::FileSystem& fs, Account account, const std::st
   return absl::ErrnoToStatus(errno, "cannot change the owner of " + path);
 }
 
-absl::Status AllowFiles(base::FileSystem& fs, init::Variables settings) {
+// install.sh puts the others in place, with their access.
+std::vector<std::string> OwnFiles(const init::Variables& settings) {
+  std::vector<std::string> paths = init::FilesToRead(settings);
+  for (const char* file : {init::kPeerSecret, init::kBackupKey})
+    std::erase(paths, init::Installed(file));
+  return paths;
+}
+
+absl::Status AllowOwnFiles(const init::Variables& settings) {
   ETCDD_ASSIGN_OR_RETURN(const Account account, AccountOfEtcdd());
-  for (const std::string& path : init::FilesToRead(settings)) {
-    // install.sh has yet to put those there.
-    if (path.starts_with(init::Installed("")) && !fs.Exists(path)) continue;
-    ETCDD_RETURN_IF_ERROR(AllowReading(account, path));
-  }
+  absl::Status all;
+  for (const std::string& path : OwnFiles(settings)) all.Update(AllowReading(account, path));
+  return all;
+}
+
+absl::Status AllowForGood(base::FileSystem& fs, init::Variables settings) {
+  ETCDD_RETURN_IF_ERROR(AllowOwnFiles(settings));
+  ETCDD_ASSIGN_OR_RETURN(const Account account, AccountOfEtcdd());
   ETCDD_RETURN_IF_ERROR(AllowDirectory(fs, account, settings["ETCD_DATA_DIR"]));
   ETCDD_RETURN_IF_ERROR(AllowDirectory(fs, account, settings["ETCD_WAL_DIR"]));
-  sync();
-  return absl::OkStatus();
+  std::set<std::string> folders;
+  std::error_code absent;
+  for (const std::string& path : OwnFiles(settings)) {
+    folders.insert(base::ParentOf(path));
+    folders.insert(std::filesystem::weakly_canonical(path, absent).parent_path());
+  }
+  return AllowAgainAfterChanges(std::filesystem::read_symlink("/proc/self/exe", absent), folders);
 }
 
 // Peers take a certificate only from the machine that it names, so the workstation cannot ask them.
@@ -93,6 +112,41 @@ absl::Status Report(const std::optional<utl::NextStep>& doubt) {
   return absl::OkStatus();
 }
 
+// Once the cluster has removed the member, only etcd can take its place. So this checks all that
+// etcd needs.
+absl::StatusOr<std::string> ReleaseOfUsableEtcd(const init::MemberSettings& settings,
+                                                const EtcdService& etcd) {
+  const auto refuse = [](const auto&... parts) {
+    return absl::FailedPreconditionError(absl::StrCat(parts...));
+  };
+  if (settings.variables.contains("ETCD_PEER_TLS_SECRET_FILE")) {
+    return refuse(
+        "etcd has no peer secret. First undo the move to one (docs/reference/by-hand.md)");
+  }
+  const auto version = RunProgram({etcd.program, "--version"});
+  if (!version.ok() || !RunProgram({"systemctl", "cat", etcd.unit}).ok()) {
+    return refuse(etcd.program, " or ", etcd.unit,
+                  " is gone. Install etcd again with its earlier settings");
+  }
+  if (getpwuid(etcd.user) == nullptr) {  // NOLINT(concurrency-mt-unsafe): one thread
+    return refuse("etcd's user had the ID ", etcd.user, ", which is gone. Give it that ID again");
+  }
+  for (const std::string& path : OwnFiles(settings.variables)) {
+    if (CanRead({etcd.user, etcd.group}, path, etcd.groups)) continue;
+    return refuse("etcd's user cannot read ", path, ". Give it access");
+  }
+  const auto named = settings.variables.find("ETCD_DATA_DIR");
+  const std::string data_dir =
+      named == settings.variables.end() ? init::kDefaultDataDir : named->second;
+  ETCDD_ASSIGN_OR_RETURN(const DiskFacts disk, LookAtDisk(data_dir, settings.config.wal_dir));
+  if (disk.free_bytes < disk.used_bytes) {
+    return refuse("etcd needs about ", disk.used_bytes, " bytes beside etcdd's data in ", data_dir,
+                  ", and ", disk.free_bytes,
+                  " are free. Make room, such as by deleting member/member.etcd there");
+  }
+  return ReleaseInVersionText(*version);
+}
+
 // `etcd` is null unless this machine is about to go back to it.
 absl::Status Check(const MachineFlags& flags, const init::MemberSettings& settings,
                    const EtcdService* etcd) {
@@ -106,21 +160,8 @@ absl::Status Check(const MachineFlags& flags, const init::MemberSettings& settin
     return PlanNextStep(*cluster).can_finish ? FinishMigration(*ask, *cluster) : absl::OkStatus();
   }
   if (etcd == nullptr) return absl::OkStatus();
-  if (settings.variables.contains("ETCD_PEER_TLS_SECRET_FILE")) {
-    return absl::FailedPreconditionError(
-        "etcd has no peer secret. First undo the move to one (docs/reference/by-hand.md)");
-  }
-  const auto version = RunProgram({etcd->program, "--version"});
-  if (!version.ok() || RunProgram({"systemctl", "cat", etcd->unit}).value_or("").empty()) {
-    return absl::FailedPreconditionError(
-        absl::StrCat(etcd->program, " or ", etcd->unit,
-                     " is gone. Install etcd again with its earlier settings"));
-  }
-  if (getpwuid(etcd->user) == nullptr) {  // NOLINT(concurrency-mt-unsafe): one thread
-    return absl::FailedPreconditionError(absl::StrCat("etcd's user had the ID ", etcd->user,
-                                                      ", which is gone. Give it that ID again"));
-  }
-  return Report(FindBarrierToEtcd(*cluster, ReleaseInVersionText(*version)));
+  ETCDD_ASSIGN_OR_RETURN(const std::string release, ReleaseOfUsableEtcd(settings, *etcd));
+  return Report(FindBarrierToEtcd(*cluster, release));
 }
 
 absl::Status SayIfUnfinished(const absl::StatusOr<bool>& has_ended) {
@@ -136,7 +177,8 @@ absl::Status RunStep(const MachineFlags& flags) {
   if (step == "block") return services->Block(kEtcddUnit);
   ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(*fs, flags.settings));
   ETCDD_ASSIGN_OR_RETURN(const init::MemberSettings settings, init::ParseMemberSettings(text));
-  if (step == "allow") return AllowFiles(*fs, settings.variables);
+  if (step == "allow") return AllowForGood(*fs, settings.variables);
+  if (step == "allow-again") return AllowOwnFiles(settings.variables);
   if (step == "check" || step == "finish") return Check(flags, settings, nullptr);
 
   std::optional<SwitchRecord> first;
@@ -167,8 +209,8 @@ void AddMachineCommand(CLI::App& cluster, std::function<absl::Status()>& run) {
       *cluster.add_subcommand("machine", "Take one step of `cluster apply` on this machine");
   command.group("");  // hides it
   command.add_option("STEP", flags->step, "The step")
-      ->check(CLI::IsMember({"allow", "block", "check", "check-back", "finish", "stop", "start",
-                             "switch", "resume", "leave", "join"}))
+      ->check(CLI::IsMember({"allow", "allow-again", "block", "check", "check-back", "finish",
+                             "stop", "start", "switch", "resume", "leave", "join"}))
       ->required();
   command.add_option("--settings", flags->settings, "The member's settings");
   command.add_option("--record", flags->record, "How etcd runs, if the machine has no record yet");

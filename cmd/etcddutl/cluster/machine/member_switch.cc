@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcdd/flag_table.h"
 #include "cmd/etcdd/flags.h"
+#include "cmd/etcdd/old_flags.h"
 #include "cmd/etcddutl/init/layout.h"
 #include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
@@ -171,6 +172,13 @@ std::map<std::string, std::string> MemberSwitch::SettingsToJoin(
     }
     const auto found = machine_.settings.find(cmd::VariableName(row.name));
     if (found != machine_.settings.end()) variables.insert(*found);
+  }
+  // etcd 3.5 knows only the earlier names, and 3.6 refuses a setting under both.
+  for (const cmd::OldFlag& old : cmd::OldFlags()) {
+    if (!record_.etcd.release.starts_with("3.5.") || old.flag.empty() || !old.gate.empty())
+      continue;
+    auto renamed = variables.extract(cmd::VariableName(old.flag));
+    if (!renamed.empty()) variables[cmd::VariableName(old.name)] = std::move(renamed.mapped());
   }
   variables["ETCD_DATA_DIR"] = etcd_.data_dir;
   variables["ETCD_WAL_DIR"] = etcd_.wal_dir;

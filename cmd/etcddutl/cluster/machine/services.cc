@@ -3,11 +3,13 @@
 #include <poll.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdio>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -42,17 +44,30 @@ std::string Property(const std::string& unit, const char* name) {
   return RunProgram({"systemctl", "show", "--value", "--property", name, unit}).value_or("");
 }
 
+std::string Escaped(const std::string& path) { return absl::StrReplaceAll(path, {{"%", "%%"}}); }
+
+absl::Status Write(const std::string& path, const std::string& text) {
+  const auto fs = base::NewPosixFileSystem();
+  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(*fs, base::ParentOf(path)));
+  ETCDD_RETURN_IF_ERROR(base::WriteDurably(*fs, path, text));
+  // systemd warns of a file that only root can read.
+  chmod(base::ParentOf(path).c_str(), 0755);
+  chmod(path.c_str(), 0644);
+  return absl::OkStatus();
+}
+
 class SystemdServices final : public Services {
  public:
   // `systemctl disable` would also delete aliases, and a unit that is a link.
   absl::Status Block(const std::string& unit) override {
-    const std::string path = DropIn(unit, kBlock);
-    ETCDD_RETURN_IF_ERROR(Write(
-        path, absl::StrCat(
-                  "# The other one of etcd and etcdd has this machine's member. To change that,\n"
-                  "# run `etcddutl cluster apply`, with or without --back.\n"
-                  "[Unit]\nConditionPathExists=!",
-                  Escaped(path), "\n")));
+    // With %n, the drop-in of etcd has no effect once that name is an alias of etcdd.
+    ETCDD_RETURN_IF_ERROR(
+        Write(DropIn(unit, kBlock),
+              absl::StrCat("# etcddutl has blocked this service, because another one runs the "
+                           "member. To change that,\n"
+                           "# run `etcddutl cluster apply`, with or without --back.\n"
+                           "[Unit]\nConditionPathExists=!",
+                           DropIn("%n", kBlock), "\n")));
     ETCDD_RETURN_IF_ERROR(ForEachWants([&](const std::string& folder) {
       return base::RemoveDurably(*fs_, base::JoinPath(folder, unit));
     }));
@@ -136,19 +151,6 @@ class SystemdServices final : public Services {
   void Pause() override { poll(nullptr, 0, kPauseMilliseconds); }
 
  private:
-  static std::string Escaped(const std::string& path) {
-    return absl::StrReplaceAll(path, {{"%", "%%"}});
-  }
-
-  absl::Status Write(const std::string& path, const std::string& text) {
-    ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(*fs_, base::ParentOf(path)));
-    ETCDD_RETURN_IF_ERROR(base::WriteDurably(*fs_, path, text));
-    // systemd warns of a drop-in that only root can read.
-    chmod(base::ParentOf(path).c_str(), 0755);
-    chmod(path.c_str(), 0644);
-    return absl::OkStatus();
-  }
-
   template <typename Work>
   absl::Status ForEachWants(Work work) {
     ETCDD_ASSIGN_OR_RETURN(const auto names, fs_->List(kUnits));
@@ -164,6 +166,30 @@ class SystemdServices final : public Services {
 }  // namespace
 
 std::unique_ptr<Services> NewSystemdServices() { return std::make_unique<SystemdServices>(); }
+
+absl::Status AllowAgainAfterChanges(const std::string& tool, const std::set<std::string>& folders) {
+  const std::string command = Escaped(tool) + " cluster machine allow-again\n";
+  const std::string head = "[Unit]\nDescription=Let the user etcdd read its certificates\n";
+  std::string watch = head + "PartOf=etcdd.service\n[Path]\n";
+  for (const std::string& folder : folders)
+    absl::StrAppend(&watch, "PathChanged=", Escaped(folder), "\n");
+  // systemd misses the changes while the service runs, so that waits for the end of a renewal.
+  const std::map<std::string, std::string> files = {
+      {absl::StrCat(kUnits, "/etcdd-allow.path"), watch},
+      {absl::StrCat(kUnits, "/etcdd-allow.service"),
+       absl::StrCat(head, "StartLimitIntervalSec=0\n[Service]\nType=oneshot\n",
+                    "ExecStartPre=/bin/sleep 2\nExecStart=", command)},
+      {DropIn(kEtcddUnit, "own-certificates.conf"),
+       "[Unit]\nWants=etcdd-allow.path\n[Service]\nExecStartPre=-+" + command}};
+  const auto fs = base::NewPosixFileSystem();
+  const auto is_there = [&fs](const auto& file) {
+    return base::ReadFile(*fs, file.first).value_or("") == file.second;
+  };
+  if (folders.empty() || std::ranges::all_of(files, is_there)) return absl::OkStatus();
+  for (const auto& [path, text] : files) ETCDD_RETURN_IF_ERROR(Write(path, text));
+  ETCDD_RETURN_IF_ERROR(Systemctl({"daemon-reload"}));
+  return Systemctl({"try-restart", "etcdd-allow.path"});
+}
 
 Service ServiceOf(const std::string& state, const std::string& substate) {
   if (substate.starts_with("auto-restart") || state == "failed") return Service::kFailing;

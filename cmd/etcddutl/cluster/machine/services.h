@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -42,6 +43,10 @@ class Services {
 };
 
 std::unique_ptr<Services> NewSystemdServices();
+
+// Makes systemd run `tool cluster machine allow-again` before each start of etcdd, and after each
+// change in those folders. A renewal replaces a key, or resets its mode, and so ends the access.
+absl::Status AllowAgainAfterChanges(const std::string& tool, const std::set<std::string>& folders);
 
 // From the two states that systemd shows.
 Service ServiceOf(const std::string& state, const std::string& substate);

@@ -24,6 +24,7 @@ std::string SwitchRecordText(const SwitchRecord& record) {
       {{"PHASE", std::string(kPhaseNames[static_cast<size_t>(record.phase)])},
        {"UNIT", etcd.unit},
        {"PROGRAM", etcd.program},
+       {"RELEASE", etcd.release},
        {"USER", absl::StrCat(etcd.user)},
        {"GROUP", absl::StrCat(etcd.group)},
        {"GROUPS", etcd.groups},
@@ -39,6 +40,7 @@ absl::StatusOr<SwitchRecord> ParseSwitchRecord(const std::string& text) {
   EtcdService& etcd = record.etcd;
   etcd.unit = values["UNIT"];
   etcd.program = values["PROGRAM"];
+  etcd.release = values["RELEASE"];
   etcd.groups = values["GROUPS"];
   etcd.data_dir = values["DATA_DIR"];
   etcd.wal_dir = values["WAL_DIR"];

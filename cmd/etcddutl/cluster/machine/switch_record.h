@@ -23,7 +23,8 @@ struct EtcdService {
   uint32_t group = 0;
   std::string groups;  // the supplementary ones, as numbers with blanks between them
   std::string data_dir;
-  std::string wal_dir;  // may be empty
+  std::string wal_dir;       // may be empty
+  std::string release = {};  // such as "3.5.16"
 };
 
 struct SwitchRecord {

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <utility>
 
 #include "server/base/file_system.h"
 #include "server/base/log.h"
@@ -39,7 +40,14 @@ void ProbeServer::Show(std::string_view reason) {
   if (closed_) return;
   if (!loop_.has_value()) loop_.emplace(clock_);
   loop_->Post([this, text = std::string(reason)] { reason_ = text; });
-  if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
+  if (thread_.joinable()) return;
+  std::promise<absl::Status> listening;
+  listening_ = listening.get_future();
+  thread_ = std::thread(&ProbeServer::Run, this, std::move(listening));
+}
+
+absl::Status ProbeServer::AwaitListening() {
+  return listening_.valid() ? listening_.get() : absl::OkStatus();
 }
 
 void ProbeServer::Close() {
@@ -50,7 +58,7 @@ void ProbeServer::Close() {
   loop_.reset();
 }
 
-void ProbeServer::Run() {
+void ProbeServer::Run(std::promise<absl::Status> listening) {
   const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem();
   const auto tls = NewClientListenerTls(fs.get(), config_, clock_->Wall(), /*http2=*/false);
   net::Http1Handler handler = [this](const std::shared_ptr<net::Http1Exchange>& exchange) {
@@ -72,6 +80,7 @@ void ProbeServer::Run() {
       status = door.Listen(url.ToString(), {.grpc = false, .http2 = false, .tls = tls->get()});
     }
   }
+  listening.set_value(status);
   if (status.ok()) return loop_->Run();
   ETCDD_LOG(kWarn, "failed to listen for probes", {base::LogField(status)});
 }

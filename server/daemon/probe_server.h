@@ -7,11 +7,13 @@
 //
 // Confined to one thread.
 
+#include <future>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
 
+#include "absl/status/status.h"
 #include "server/base/clock.h"
 #include "server/config/config.h"
 #include "server/net/event_loop.h"
@@ -34,17 +36,20 @@ class ProbeServer {
   // The first call binds the URLs. It only logs a failure, which the member's start will meet too.
   // systemd gets the reason as well.
   void Show(std::string_view reason);
+  // Waits until Show has bound the URLs or failed to. OK if it has not tried.
+  absl::Status AwaitListening();
   // The URLs are free when it returns. Show does not bind them again.
   void Close();
 
  private:
-  void Run();
+  void Run(std::promise<absl::Status> listening);
 
   const Config& config_;
   const base::Clock* const clock_;
   bool closed_ = false;
   std::optional<net::EventLoop> loop_;
   std::string reason_;  // confined to that loop
+  std::shared_future<absl::Status> listening_;
   std::thread thread_;
 };
 

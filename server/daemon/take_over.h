@@ -15,9 +15,10 @@
 
 namespace etcdd::server {
 
-// Converts the directory if `config` says so or it was just restored from a backup. Asks the peers
-// first, so that etcd can still start on it if this fails. Returns the etcd release that this
-// member must emulate; nullopt: none. Cancelled: the process was asked to stop.
+// Converts the directory if `config` says so or it was just restored from a backup. First it checks
+// etcd's files, the member's ports and keys, and the peers, so that etcd can still start on the
+// directory after a refusal. Returns the etcd release that this member must emulate; nullopt: none.
+// Cancelled: the process was asked to stop.
 absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
     Host& host, const Config& config, const BackendOpener& open_backend, ProbeServer* probes);
 

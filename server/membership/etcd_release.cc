@@ -71,18 +71,18 @@ absl::StatusOr<Release> ParseRelease(std::string_view text) {
     if (patch >= one.patch_min && patch <= one.patch_max) return Release{one.level, one.named};
   }
   const std::string name(text);
-  if (newest == nullptr) {
+  // Not even the supported patch of 3.4 has a rolling migration, so it is no goal of an upgrade.
+  if (newest == nullptr || newest->level == kEtcd34) {
     return absl::FailedPreconditionError(
-        absl::StrCat("etcd ", name,
-                     " was not tested in one cluster with etcdd. Use a backup or "
-                     "--take-over-etcd-data instead"));
+        absl::StrCat("etcd ", name, " was not tested in one cluster with etcdd: first ",
+                     version > kOwnLevel ? "downgrade it to " : "upgrade it to ",
+                     ReleaseText(NewestRelease(version > kOwnLevel ? kOwnLevel : kEtcd35))));
   }
   return absl::FailedPreconditionError(
       absl::StrCat("etcd ", name,
                    " applies some requests differently from later releases, so the members' data "
                    "would differ: first upgrade it to ",
-                   ShortText(newest->level), ".", newest->patch_min,
-                   newest->patch_max == kAnyPatch ? " or later" : ""));
+                   ShortText(newest->level), ".", newest->patch_min, " or later"));
 }
 
 Release NamedRelease(const Cluster& cluster, std::optional<Release> joined) {

@@ -104,6 +104,21 @@ absl::Status CheckQuorumWithoutOldVoters(const membership::Cluster& cluster,
                    membership::ClusterVersionText(membership::kOldestEtcdd), " here until then"));
 }
 
+// What to do with this member when FindRunningRelease refuses the others. They may be the quorum,
+// so neither remedy stops them then.
+constexpr char kIfNotConverted[] =
+    "Nothing was converted, so start etcd on this member again; only if most members run etcdd "
+    "already, stop the remaining etcd instead";
+constexpr char kIfConverted[] =
+    "This member's data is converted already: while the members of etcd have a quorum, replace it "
+    "with a new member of etcd; otherwise stop them, and convert their data too";
+
+absl::StatusOr<std::optional<membership::Release>> WithRemedy(
+    absl::StatusOr<std::optional<membership::Release>> running, const char* remedy) {
+  if (!absl::IsFailedPrecondition(running.status())) return running;
+  return absl::FailedPreconditionError(absl::StrCat(running.status().message(), ". ", remedy));
+}
+
 // The storage knows the minor version only, and the rules depend on the patch as well. So a member
 // that guessed could apply the log differently from the others.
 absl::StatusOr<std::optional<membership::Release>> AwaitRunningRelease(
@@ -185,9 +200,9 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     const std::vector<membership::Member> others = OthersOf(cluster, config);
     // A cluster of etcdd has version 3.0 until all its members have answered once.
     const bool must_know = !damaged && version >= membership::kEtcd34;
-    ETCDD_ASSIGN_OR_RETURN(running,
-                           must_know ? AwaitRunningRelease(cluster, others, timeouts, peers, wait)
-                                     : FindRunningRelease(others, timeouts, peers));
+    const auto found = must_know ? AwaitRunningRelease(cluster, others, timeouts, peers, wait)
+                                 : FindRunningRelease(others, timeouts, peers);
+    ETCDD_ASSIGN_OR_RETURN(running, WithRemedy(found, kIfConverted));
     if (damaged && !others.empty() && !running.has_value()) {
       return absl::FailedPreconditionError(absl::StrCat(
           dir.EtcdClusterFile(), " is damaged, and no other member answers. Start one first"));
@@ -212,9 +227,9 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
   if (!restored && !must_know) writer = membership::NewestRelease(membership::kOwnLevel);
   if (others.empty()) return writer;
   const Timeouts timeouts = config.timeouts();
-  ETCDD_ASSIGN_OR_RETURN(auto running,
-                         must_know ? AwaitRunningRelease(cluster, others, timeouts, peers, wait)
-                                   : FindRunningRelease(others, timeouts, peers));
+  const auto found = must_know ? AwaitRunningRelease(cluster, others, timeouts, peers, wait)
+                               : FindRunningRelease(others, timeouts, peers);
+  ETCDD_ASSIGN_OR_RETURN(auto running, WithRemedy(found, kIfNotConverted));
   ETCDD_RETURN_IF_ERROR(
       CheckQuorumWithoutOldVoters(cluster, others, AskVersions(others, timeouts, peers)));
   // The others know better: the downgrade may have begun or ended since this member stopped.

@@ -172,6 +172,13 @@ void EmptyChangesOfMembership(uint64_t commit, Entries* entries) {
 
 }  // namespace
 
+absl::Status CheckCanForceNewCluster(base::FileSystem& fs, const std::string& wal_dir,
+                                     const wal::SnapshotRecord& start,
+                                     const membership::Cluster& cluster, uint64_t applied) {
+  ETCDD_ASSIGN_OR_RETURN(const Log log, Read(fs, wal_dir, start, cluster, applied));
+  return MembersAfter(cluster, log.changes).status();
+}
+
 absl::Status ForceNewCluster(base::FileSystem& fs, const BootstrapOptions& options,
                              const wal::SnapshotRecord& start, const membership::Cluster& cluster,
                              uint64_t applied) {

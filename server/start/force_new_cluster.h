@@ -11,6 +11,7 @@
 // Blocks; runs before the loop does.
 
 #include <cstdint>
+#include <string>
 
 #include "absl/status/status.h"
 #include "server/base/file_system.h"
@@ -26,5 +27,10 @@ namespace etcdd::server {
 absl::Status ForceNewCluster(base::FileSystem& fs, const BootstrapOptions& options,
                              const wal::SnapshotRecord& start, const membership::Cluster& cluster,
                              uint64_t applied);
+
+// Fails if ForceNewCluster would refuse this log and this cluster. Changes nothing.
+absl::Status CheckCanForceNewCluster(base::FileSystem& fs, const std::string& wal_dir,
+                                     const wal::SnapshotRecord& start,
+                                     const membership::Cluster& cluster, uint64_t applied);
 
 }  // namespace etcdd::server

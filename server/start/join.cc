@@ -475,14 +475,12 @@ absl::StatusOr<std::optional<Release>> FindRunningRelease(
   }
   std::erase_if(running, [](const OtherMember& other) { return !other.version.has_value(); });
   if (running.empty()) return std::nullopt;
-  absl::StatusOr<Release> release = FindRelease(running);
-  if (release.ok() && release->level != membership::kEtcd34) return *release;
+  ETCDD_ASSIGN_OR_RETURN(const Release release, FindRelease(running));
+  if (release.level != membership::kEtcd34) return release;
   return absl::FailedPreconditionError(absl::StrCat(
-      release.ok() ? absl::StrCat(Describe(running.front().member), " still runs etcd ",
-                                  running.front().version->release)
-                   : std::string(release.status().message()),
-      ". This member goes on with etcd's data, and together they would destroy the cluster. Stop "
-      "all members of etcd first"));
+      Describe(running.front().member), " still runs etcd ", running.front().version->release,
+      ", which has no rolling migration: first upgrade it to 3.5, or plan an offline migration "
+      "(docs/migration.md)"));
 }
 
 std::optional<bool> AskDowngrade(const std::vector<Member>& members, Timeouts timeouts,

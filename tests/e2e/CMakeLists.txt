@@ -244,6 +244,7 @@ etcdd_e2e_test(NAME released_test TIMEOUT 180)
 etcdd_e2e_test(NAME rollback_test TIMEOUT 600 LABELS nightly-etcd)
 etcdd_e2e_test(NAME rolling_upgrade_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME standby_upgrade_test TIMEOUT 1800 LABELS nightly-etcd)
+etcdd_e2e_test(NAME take_over_refusals_test TIMEOUT 600 LABELS nightly-etcd)
 
 # proxy/
 etcdd_e2e_test(NAME grpc_proxy_chaos_test TIMEOUT 180 LABELS nightly-api)

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
 #include "mvcc/bolt/file_view.h"
 #include "proto/wal_metadata.pb.h"
 #include "raft/conf_change.h"
@@ -100,6 +101,20 @@ absl::StatusOr<std::unique_ptr<bolt::FileView>> FindDatabase(base::FileSystem& f
                    "): etcd itself would not start from this directory"));
 }
 
+// The ways on for a member that has its database, but no usable WAL.
+std::string WaysWithoutLog(const DataDir& dir) {
+  return absl::StrCat(
+      "the other members have a quorum, replace this member (docs/membership.md). Otherwise "
+      "restore ",
+      dir.EtcdDbFile(), " as a snapshot file, with etcddutl's --skip-hash-check (",
+      server::kPageOnRestoring, ")");
+}
+
+absl::Status UnusableLog(const DataDir& dir, absl::string_view cause) {
+  return absl::DataLossError(
+      absl::StrCat(cause, ", so nothing was converted. If ", WaysWithoutLog(dir)));
+}
+
 absl::StatusOr<Source> OpenSource(base::FileSystem& fs, const DataDir& dir) {
   ETCDD_ASSIGN_OR_RETURN(const server::DataDirFindings findings, InspectDataDir(fs, dir));
   if (findings.kind != server::DataDirKind::kEtcd) {
@@ -109,14 +124,13 @@ absl::StatusOr<Source> OpenSource(base::FileSystem& fs, const DataDir& dir) {
   if (!wal::Wal::Exists(fs, dir.WalDir())) {
     return absl::FailedPreconditionError(absl::StrCat(
         "there is no WAL in ", dir.WalDir(),
-        ". If it is elsewhere, name its directory. If it is lost and the other members have a "
-        "quorum, replace this member (docs/membership.md). Otherwise restore ",
-        dir.EtcdDbFile(), " as a snapshot file, with etcddutl's --skip-hash-check (",
-        server::kPageOnRestoring, ")"));
+        ". If it is elsewhere, name its directory. If it is lost and ", WaysWithoutLog(dir)));
   }
   Source source;
-  ETCDD_ASSIGN_OR_RETURN(const auto marks, wal::ValidSnapshotRecords(fs, dir.WalDir()));
-  if (!marks.empty()) source.mark = marks.back();
+  const auto marks = wal::ValidSnapshotRecords(fs, dir.WalDir());
+  if (absl::IsDataLoss(marks.status())) return UnusableLog(dir, marks.status().message());
+  ETCDD_RETURN_IF_ERROR(marks.status());
+  if (!marks->empty()) source.mark = marks->back();
   ETCDD_ASSIGN_OR_RETURN(auto all, wal::ListSegments(fs, dir.WalDir()));
   ETCDD_ASSIGN_OR_RETURN(source.segments,
                          wal::SelectSegments(dir.WalDir(), std::move(all), source.mark.index));
@@ -389,28 +403,33 @@ absl::Status TakeOverEtcd(const Offline& offline, const DataDir& dir) {
   return status;
 }
 
-absl::StatusOr<membership::Cluster> ReadEtcdCluster(base::FileSystem& fs, const DataDir& dir) {
+absl::StatusOr<EtcdMember> ReadEtcdMember(base::FileSystem& fs, const DataDir& dir) {
   ETCDD_ASSIGN_OR_RETURN(Source source, OpenSource(fs, dir));
-  ETCDD_ASSIGN_OR_RETURN(const wal::Summary log,
-                         wal::ReadLog(fs, dir.WalDir(), source.mark, wal::IgnoreEntries));
+  const auto log = wal::ReadLog(fs, dir.WalDir(), source.mark, wal::IgnoreEntries);
+  if (absl::IsDataLoss(log.status())) return UnusableLog(dir, log.status().message());
+  ETCDD_RETURN_IF_ERROR(log.status());
   etcdserverpb::Metadata ids;
-  if (!ids.ParseFromString(log.metadata)) {
-    return absl::DataLossError(
-        absl::StrCat("the WAL in ", dir.WalDir(), " names no member it belongs to"));
+  if (!ids.ParseFromString(log->metadata) || ids.nodeid() == 0) {
+    return UnusableLog(dir,
+                       absl::StrCat("the WAL in ", dir.WalDir(), " names no member it belongs to"));
   }
   std::unique_ptr<const mvcc::View> view = std::move(source.database);
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ConsistentIndex(*view));
+  if (const uint64_t needed = std::max(applied, log->hard_state.commit); log->last_index < needed) {
+    return UnusableLog(dir, absl::StrCat("the WAL in ", dir.WalDir(), " ends at index ",
+                                         log->last_index, ", but etcd had reached index ", needed));
+  }
   ETCDD_ASSIGN_OR_RETURN(const bool may_be_old, MayHaveOldMembers(*view));
   std::vector<membership::Member> members;
   if (IsFreshlyRestored(fs, dir)) {
     ETCDD_ASSIGN_OR_RETURN(members, MembersOfLog(fs, dir));
   } else if (may_be_old) {
-    ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ConsistentIndex(*view));
     ETCDD_ASSIGN_OR_RETURN(members, MembersAt(fs, dir, applied));
   }
   if (!members.empty()) view = WithMembers(std::move(view), members);
   membership::Cluster cluster(ids.clusterid(), ids.nodeid());
   ETCDD_RETURN_IF_ERROR(cluster.Restore(*view));
-  return cluster;
+  return EtcdMember{std::move(cluster), source.mark, applied};
 }
 
 bool IsFreshlyRestored(base::FileSystem& fs, const DataDir& dir) {

@@ -7,6 +7,7 @@
 //
 // All functions block, and refuse a directory that a running member uses (its WAL is locked).
 
+#include <cstdint>
 #include <string>
 
 #include "absl/status/status.h"
@@ -14,6 +15,7 @@
 #include "server/backup/offline.h"
 #include "server/config/data_dir.h"
 #include "server/membership/cluster.h"
+#include "wal/types.h"
 
 namespace etcdd::backup {
 
@@ -28,9 +30,16 @@ absl::Status ImportEtcd(const Offline& offline, const server::DataDir& from,
 // completes the work.
 absl::Status TakeOverEtcd(const Offline& offline, const server::DataDir& dir);
 
-// The cluster as a directory of etcd records it. Changes nothing; the errors are ImportEtcd's.
-absl::StatusOr<membership::Cluster> ReadEtcdCluster(base::FileSystem& fs,
-                                                    const server::DataDir& dir);
+// What a directory of etcd records of its member.
+struct EtcdMember {
+  membership::Cluster cluster;
+  wal::SnapshotRecord log_start;
+  uint64_t applied = 0;  // the database has the entries up to here
+};
+
+// Changes nothing. The errors are ImportEtcd's. It also refuses a WAL with which no member could
+// start after the conversion: one that is corrupt, or ends before the database does.
+absl::StatusOr<EtcdMember> ReadEtcdMember(base::FileSystem& fs, const server::DataDir& dir);
 
 // Whether a member's directory is as `etcdutl snapshot restore` or `etcdctl snapshot restore`
 // leaves it: no member of etcd has run on it yet. False when that cannot be read.

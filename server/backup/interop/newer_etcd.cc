@@ -72,7 +72,7 @@ absl::Status CheckDirectoryVersion(const mvcc::View& database, uint64_t applied,
   const auto visit = [&](const wal::EntryView& entry, const wal::Place&) {
     if (entry.index > applied) found = std::max(found, VersionSetBy(entry));
   };
-  // Those who need the entries report a corrupt WAL, and --force-new-cluster can do without some.
+  // Those who need the entries report a corrupt WAL.
   wal::ReadLog(fs, wal_dir, start, visit).IgnoreError();
   return RefuseIfNewer(found,
                        "Start that etcd on the directory, and first downgrade its cluster with "

@@ -136,6 +136,37 @@ TEST_F(ClusterReleaseTest, TheOthersKnowBetterWhetherThereIsADowngrade) {
   EXPECT_TRUE(may_take_over(nullptr, /*restored=*/true));
 }
 
+TEST_F(ClusterReleaseTest, NoRefusalOfTheOthersStopsTheirQuorum) {
+  using ::testing::HasSubstr;
+  using ::testing::Not;
+  Add(3);
+  ASSERT_TRUE(SetClusterRelease(fs_, dir_, "").ok());
+  // What the members 2 and 3 run; an empty text is one that does not answer.
+  const std::pair<std::string, std::string> cases[] = {
+      {"3.7.0", "3.7.0"},   {"3.6.12", "3.6.12"}, {"3.8.0", "3.8.0"},  {"3.4.23", "3.4.23"},
+      {"3.4.37", "3.4.37"}, {"3.5.16", "3.5.36"}, {"3.5.16", "3.6.4"}, {"3.7.0", ""}};
+  for (const auto& releases : cases) {
+    SCOPED_TRACE(releases.first + " and " + releases.second);
+    ScriptedPeers peers([&releases](auto urls, auto) -> PeerAnswer {
+      const std::string& release = urls[0].back() == '2' ? releases.first : releases.second;
+      if (release.empty()) return absl::UnavailableError("connection refused");
+      return PeerReply{200, R"({"etcdserver":")" + release + R"("})", ""};
+    });
+    const auto never = [] { return false; };
+    const std::string before(
+        ReleaseToTakeOver(config_, cluster_, false, InAnyCluster(peers), never).status().message());
+    EXPECT_THAT(before, HasSubstr("Nothing was converted, so start etcd on this member again"));
+    const std::string after(
+        ReleaseToFollow(fs_, config_, cluster_, true, InAnyCluster(peers), never)
+            .status()
+            .message());
+    EXPECT_THAT(after, HasSubstr("while the members of etcd have a quorum, replace it"));
+    for (const char* wrong : {"all members of etcd", "--take-over-etcd-data", "backup"}) {
+      EXPECT_THAT(before + after, Not(HasSubstr(wrong)));
+    }
+  }
+}
+
 TEST_F(ClusterReleaseTest, OnlyOldVotersThatTheQuorumNeedsStopAStart) {
   cluster_.SetVersion("3.7.0", *batch_);
   for (uint64_t id : {3, 4}) Add(id);

@@ -295,7 +295,7 @@ TEST_F(JoinTest, NobodyGoesOnWithEtcdsDataWhileOthersRunEtcd) {
   ServeCluster("3.4.0");
   EXPECT_EQ(check().value()->level, membership::kOwnLevel) << "they were taken over as well";
   Serve("http://h:2", "/version", R"({"etcdserver":"3.4.23","etcdcluster":"3.4.0"})");
-  EXPECT_TRUE(absl::StrContains(check().status().message(), "Stop all members of etcd first"));
+  EXPECT_TRUE(absl::StrContains(check().status().message(), "has no rolling migration"));
   Serve("http://h:1", "/version", R"({"etcdserver":"3.6.17","etcdcluster":"3.6.0"})");
   Serve("http://h:2", "/version", R"({"etcdserver":"3.6.17","etcdcluster":"3.6.0"})");
   EXPECT_EQ(check().value()->level, membership::kEtcd36) << "it can be with them";
@@ -313,9 +313,10 @@ TEST_F(JoinTest, ReleasesOfEtcdThatCanBeJoined) {
       {"3.5.15", "3.5.36", "first upgrade it to 3.5.33 or later"},
       {"3.5.32", "3.5.36", "first upgrade it to 3.5.33 or later"},
       {"3.6.17", "3.7.4", "bring all members to one release first"},
-      {"3.8.0", "3.8.0", "was not tested"},
+      {"3.8.0", "3.8.0", "was not tested in one cluster with etcdd: first downgrade it to 3.7."},
       {"3.6.14-rc.1", "3.6.17", "first upgrade it to 3.6.14"},
-      {"3.3.27", "3.3.27", "was not tested"},
+      {"3.3.27", "3.3.27", "was not tested in one cluster with etcdd: first upgrade it to 3.5."},
+      {"3.4.37", "3.4.37", "first upgrade it to 3.5."},
   };
   for (const auto& [first, second, refusal] : cases) {
     ServeCluster("3.5.0");

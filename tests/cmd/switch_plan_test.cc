@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -48,7 +49,9 @@ class SwitchSimulation {
   AdoptedMachine& At(size_t number) { return cluster_.machines[number]; }
   const AdoptedCluster& cluster() const { return cluster_; }
   const SwitchRuns& runs() const { return runs_; }
-  Step Apply(Allowances allows) { return runs_.Apply({allows, true, {}}); }
+  Step Apply(Allowances allows, const std::set<size_t>& unreached = {}) {
+    return runs_.Apply({allows, true, unreached});
+  }
 
   void Live() {
     Vary();
@@ -276,6 +279,26 @@ TEST(SwitchPlanTest, AMemberThatExitsAfterConvertingEndsTheSwitchAndCanGoBack) {
   EXPECT_EQ(three.Apply({}).peer_url, "2");
   EXPECT_EQ(three.At(0).data, Data::kOfEtcd);
   EXPECT_EQ(three.Apply({.goal = Goal::kEtcd}).action, Action::kDone) << three.runs().history();
+}
+
+TEST(SwitchPlanTest, AStoppedEtcddStartsBeforeTheNextMemberSwitches) {
+  SwitchSimulation three(1, 3);
+  three.At(1).defect = Defect::kExitsAfterConverting;
+  ASSERT_EQ(three.Apply({}).peer_url, "1");
+  three.At(1).defect = Defect::kNone;
+  three.At(1).etcdd.state = Service::kStopped;
+  EXPECT_EQ(three.Apply({}).action, Action::kDone) << three.runs().history();
+}
+
+TEST(SwitchPlanTest, AMemberThatHasLeftGetsItsVoteBackWhileSshDoesNotReachAnother) {
+  SwitchSimulation three(1, 3);
+  ASSERT_EQ(three.Apply({}).action, Action::kDone);
+  AdoptedMachine& left = three.At(1);
+  left.phase = Stage::kLeft;
+  left.left_id = left.id;
+  left.etcdd = {};
+  EXPECT_EQ(three.Apply({.goal = Goal::kEtcd}, {2}).text, "cannot reach 2: no answer");
+  EXPECT_TRUE(left.data == Data::kOfEtcd && left.Votes()) << three.runs().history();
 }
 
 TEST(SwitchPlanTest, AFullStopInWhichNoMemberConvertsEndsWithEtcd) {

@@ -142,7 +142,13 @@ class Planner {
     for (const Machine& m : facts_.machines) {
       if (IsVoter(m) && !m.IsReached()) return Unreached(m);
     }
-    return {Action::kRefuse, "", "most voters lack the files of install.sh. Install them with it"};
+    constexpr char kLackOfFiles[] =
+        "most voters lack the files of install.sh. Install them with it";
+    const Machine* const bare =
+        Find(removed_, [](const Machine& m) { return IsVoter(m) && !m.is_installed; });
+    if (bare == nullptr) return {Action::kRefuse, "", kLackOfFiles};
+    return Do(Action::kRefuse, *bare, kLackOfFiles, ". If the removed ", bare->name,
+              " runs etcd, remove it with `etcdctl member remove` instead");
   }
 
   static Step Start(const Machine& m) {

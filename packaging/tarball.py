@@ -41,7 +41,7 @@ def unportable_needs(binary: Path) -> list[str]:
 
 def go(architecture: str, *arguments: str | Path) -> str:
     return subprocess.check_output(
-        [ROOT / "tests/go.sh", *arguments], cwd=ROOT / "packaging/etcdctl", text=True,
+        [ROOT / "tests/go.sh", "--newest", *arguments], cwd=ROOT / "packaging/etcdctl", text=True,
         env={**os.environ, "GOOS": "linux", "GOARCH": architecture}).strip()
 
 

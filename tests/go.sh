@@ -1,10 +1,16 @@
 #!/bin/bash
-# go.sh ARGUMENTS: runs a Go that is new enough to build etcd 3.7 and Kubernetes.
+# go.sh [--newest] ARGUMENTS: runs a Go that is new enough to build etcd 3.7 and Kubernetes.
 # It takes the one in /usr/local/go or in the PATH. If that is too old, as Debian's are, it only
-# fetches a newer toolchain, which is a module like any other.
+# fetches a newer toolchain, which is a module like any other. With --newest, every Go before
+# that toolchain is too old: that is for a program that users get.
 set -euo pipefail
 
 wanted=$(sed -n 's/^go //p' "$(dirname "$0")/ecosystem/control_plane/go.mod")
+newest=1.27.5
+if [ "${1:-}" = --newest ]; then
+  wanted=$newest
+  shift
+fi
 PATH=/usr/local/go/bin:$PATH
 export GOTOOLCHAIN=local
 if ! found=$(cd / && go env GOVERSION); then
@@ -12,7 +18,7 @@ if ! found=$(cd / && go env GOVERSION); then
   exit 1
 fi
 if ! printf '%s\n' "$wanted" "${found#go}" | sort -CV; then
-  toolchain=golang.org/toolchain@v0.0.1-go1.27.3.linux-$(cd / && go env GOHOSTARCH)
+  toolchain=golang.org/toolchain@v0.0.1-go$newest.linux-$(cd / && go env GOHOSTARCH)
   (cd / && go mod download "$toolchain")
   GOROOT=$(cd / && go env GOMODCACHE)/$toolchain
   chmod -R a+x "$GOROOT/bin" "$GOROOT/pkg/tool"  # a module's archive has no modes

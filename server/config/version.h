@@ -8,7 +8,7 @@ namespace etcdd::server {
 
 // The etcd release whose API and behaviour is spoken. Clients parse it, so it is a plain number:
 // Status.version, GET /version and the first line of `etcdd --version`.
-inline constexpr std::string_view kEtcdVersion = "3.7.1";
+inline constexpr std::string_view kEtcdVersion = "3.7.5";
 
 // The older releases of etcd whose members this one was tested with in one cluster
 // (membership/etcd_release.h).

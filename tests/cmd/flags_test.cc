@@ -388,7 +388,7 @@ TEST(Flags, VersionBeginsWithTheEtcdVersion) {
     EXPECT_EQ(parsed.standard_error, "");
     const Words lines = absl::StrSplit(parsed.standard_output, '\n');
     ASSERT_GE(lines.size(), 4u);
-    EXPECT_EQ(lines[0], "etcd Version: 3.7.1");
+    EXPECT_EQ(lines[0], "etcd Version: 3.7.5");
     EXPECT_EQ(lines[1], absl::StrCat("etcdd Version: ", std::string(server::kEtcddVersion)));
   }
 }

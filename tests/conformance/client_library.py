@@ -156,7 +156,7 @@ class ClientLibraryTest(unittest.TestCase):
 
     def test_maintenance(self):
         status = self.client.status()
-        self.assertEqual(status.version, "3.7.1")
+        self.assertEqual(status.version, "3.7.5")
         self.assertEqual(status.leader.name, "default")
         self.assertGreater(status.db_size, 0)
         self.assertEqual(len(list(self.client.members)), 2 if self.member.is_standby else 1)

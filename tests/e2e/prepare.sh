@@ -46,7 +46,8 @@ for release in 3.7.0 3.7.1 3.6.17 3.5.36; do
   ./build_etcd.sh "$release"
 done
 # Fills Go's cache for the etcdctl of the tarball.
-(cd "$root/packaging/etcdctl" && "$root/tests/go.sh" build -o /dev/null go.etcd.io/etcd/etcdctl/v3)
+(cd "$root/packaging/etcdctl" &&
+  "$root/tests/go.sh" --newest build -o /dev/null go.etcd.io/etcd/etcdctl/v3)
 ../bench/etcd37.sh clients
 ./build_versitygw.sh
 otlp_collector/build.sh

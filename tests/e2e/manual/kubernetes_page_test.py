@@ -99,7 +99,7 @@ class FromEtcd370Test(NodesTest):
         self.assertEqual(self.nodes[0].do("etcdctl alarm list"), "")
         for node in self.nodes:
             self.change_image(node, "registry.k8s.io/etcd:3.7.1-0")
-        self.change_to_etcdd("3.7.1")
+        self.change_to_etcdd("3.7.5")
 
 
 class KubernetesPageTest(NodesTest):

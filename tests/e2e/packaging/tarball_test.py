@@ -154,6 +154,8 @@ class TarballTest(unittest.TestCase):
             self.assertRegex(self.root.run(name, "--version"), r"^etcd Version: 3\.7\.\d+\n")
             self.assertIn("--unsafe-no-fsync", self.root.run(name, "--help"))
         self.assertIn("API version: 3.7", self.root.run("etcdctl", "version"))
+        release = self.root.run("etcd", "--version").split()[2]
+        self.assertIn(f"etcdctl version: {release}\n", self.root.run("etcdctl", "version"))
         self.assertIn("API version: 3.7", self.root.run("etcdutl", "version"))
 
     def test_each_part_of_the_sbom_has_a_license(self):

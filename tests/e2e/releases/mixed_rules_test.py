@@ -180,7 +180,7 @@ class MixedRulesTest(MixedCase):
         self.await_version(heirs, "3.6.0")
         self.assertEqual(heirs[2].terminate(), 0)
         self.restart(heirs[2])
-        self.assertEqual([self.release_of(m) for m in heirs], ["3.7.1"] * 3)
+        self.assertEqual([self.release_of(m) for m in heirs], ["3.7.5"] * 3)
         self.leader_among(heirs)
         self.downgrade(heirs[0], _CANCEL)
         self.await_version(heirs, "3.7.0")

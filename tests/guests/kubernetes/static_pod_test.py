@@ -142,7 +142,7 @@ class SingleNodeTest(StaticPodTest):
         self.install_etcd([self.node])
         self.below("Migrate to etcdd")[1].printed = ["1 of 1 ..."]
         self.follow(self.below("Back up"), self.node)
-        self.migrate_node(self.node, "3.7.1")
+        self.migrate_node(self.node, "3.7.5")
         self.follow(self.below("Finish the migration")[1:], self.node)
         self.assert_serves("etcdd", "first")
 

@@ -213,7 +213,7 @@ TEST_F(PagesTest, VersionIsForClientsAndSaysWhatIsNotKnownYet) {
   EXPECT_EQ(response.status, 200);
   EXPECT_EQ(response.content_type, "application/json");
   EXPECT_EQ(response.body,
-            R"({"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"})");
+            R"({"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"})");
   EXPECT_EQ(Get("/version").status, 404);
   MemberFixture fresh;
   ASSERT_TRUE(fresh.Start(/*wait_until_ready=*/false).ok());

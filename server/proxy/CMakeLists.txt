@@ -28,6 +28,7 @@ etcdd_library(
     long_response.cc
     member_names.cc
     pages.cc
+    plain_request.cc
     reply_cache.cc
     upstream.cc
     watch_messages.cc
@@ -42,6 +43,7 @@ etcdd_library(
     long_response.h
     member_names.h
     pages.h
+    plain_request.h
     reply_cache.h
     upstream.h
     watch_messages.h

@@ -11,6 +11,7 @@
 #include "server/base/retry_elsewhere.h"
 #include "server/base/strict_fields.h"
 #include "server/proxy/caller.h"
+#include "server/proxy/plain_request.h"
 #include "server/rpc/api_services.h"
 #include "server/rpc/methods.h"
 #include "server/rpc/proxied_connection.h"
@@ -46,11 +47,16 @@ std::string QuestionOf(const rpc::Call& call, etcdserverpb::RangeRequest request
   return question;
 }
 
+// Turns a client's request into what a member gets. Returns false if it is malformed.
+bool PrepareRequest(const KeySpace& space, std::string_view method, std::string* body) {
+  return MakePlain(method, body) && space.EnterRequest(method, body);
+}
+
 // The request as its member got it. It is made anew for the answer, so that a waiting call needs no
-// further copy. Requires: `space` has accepted it before.
+// further copy. Requires: PrepareRequest has accepted it before.
 std::string SentBodyOf(const KeySpace& space, const rpc::Call& call) {
   std::string body(call.request());
-  space.EnterRequest(call.method(), &body);
+  PrepareRequest(space, call.method(), &body);
   return body;
 }
 
@@ -85,7 +91,7 @@ class GrpcProxy::PassedStream final : private AnswerHandler,
     rpc::Stream::Events events;
     events.on_message = [self](std::string_view message) {
       std::string body(message);
-      if (!self->space_->EnterRequest(self->stream_->method(), &body)) {
+      if (!PrepareRequest(*self->space_, self->stream_->method(), &body)) {
         return self->stream_->Finish(MalformedRequest());
       }
       if (self->request_ != nullptr) self->request_->Send(std::move(body));
@@ -160,7 +166,7 @@ void GrpcProxy::Dispatch(std::shared_ptr<rpc::Call> call) {
   if (names_ != nullptr && method == "/etcdserverpb.Cluster/MemberList") {
     return names_->List(std::move(call));
   }
-  if (!space_->EnterRequest(method, &body)) return call->Finish(MalformedRequest(), {});
+  if (!PrepareRequest(*space_, method, &body)) return call->Finish(MalformedRequest(), {});
   if (method == "/etcdserverpb.KV/Range") return Range(std::move(call), std::move(body));
   Ask(call, std::move(body), [this, call](absl::Status status, std::string reply) {
     const std::string sent = SentBodyOf(*space_, *call);

@@ -1,9 +1,11 @@
 #include "server/proxy/joined_watches.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "server/base/api_error.h"
+#include "server/proxy/caller.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -24,6 +26,17 @@ int64_t FirstRevision(const WatchResponse& response, int64_t revision) {
   return std::find_if(response.events().begin(), response.events().end(), wanted)
       ->kv()
       .mod_revision();
+}
+
+// A watch without events, from `key` up to an end behind every end that a permission names in
+// practice. So a member admits it only for a user who may read all keys from `key` on.
+WatchSpec GuardFrom(const std::string& key) {
+  constexpr size_t kExtraBytes = 256;
+  const size_t leading = std::min(key.find_first_not_of('\xff'), key.size());
+  return {.key = key,
+          .range_end = std::string(leading + kExtraBytes, '\xff'),
+          .no_put = true,
+          .no_delete = true};
 }
 
 }  // namespace
@@ -140,18 +153,33 @@ void JoinedWatches::CreateAgain(const SharedWatch& shared, int64_t start_revisio
   Create(std::move(again));
 }
 
+// For a watch of all keys from one on, etcd before 3.5.33 and 3.6.14 checks only the permission for
+// that key (WATCH-007). So a guard precedes it, with the id before its own, and is cancelled at
+// once. If the member refuses the guard, the watch counts as refused.
+bool JoinedWatches::NeedsGuard(const WatchSpec& spec) const {
+  return spec.range_end == kToTheEnd && HasToken(start_.metadata);
+}
+
 void JoinedWatches::Create(std::unique_ptr<SharedWatch> shared) {
+  if (NeedsGuard(shared->spec)) {
+    SendCreate(CreateRequest(GuardFrom(shared->spec.key), 0), next_id_);
+    SendCancel(next_id_++);
+  }
   // Ids are never used again, so that late answers cannot be taken for others.
   shared->id = next_id_++;
   shared->progress_requests_before = progress_requests_;
   for (Watcher* const watcher : shared->watchers) watcher->shared_ = shared.get();
   WatchRequest request = CreateRequest(shared->spec, shared->start_revision);
-  etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
-  create.set_progress_notify(true);
-  create.set_watch_id(shared->id);
+  request.mutable_create_request()->set_progress_notify(true);
+  const int64_t id = shared->id;
+  shared_.emplace(id, std::move(shared));
+  SendCreate(std::move(request), id);
+}
+
+void JoinedWatches::SendCreate(WatchRequest request, int64_t id) {
+  request.mutable_create_request()->set_watch_id(id);
   if (creating_.empty()) silent_since_ = upstream_->loop().now();
-  creating_.push_back(shared->id);
-  shared_.emplace(shared->id, std::move(shared));
+  creating_.push_back(id);
   Send(request);
 }
 
@@ -203,8 +231,7 @@ void JoinedWatches::OnMessage(std::string_view message) {
           "an endpoint of this proxy ignores the watch IDs, as etcd's grpc-proxy does; give "
           "--endpoints only members, or proxies of etcdd"));
     }
-    if (SharedWatch* const shared = TakeCreating(response.watch_id())) OnCreated(shared, response);
-    return;
+    return OnAnswerToCreation(response);
   }
   const auto found = shared_.find(response.watch_id());
   if (found == shared_.end()) {
@@ -221,14 +248,21 @@ void JoinedWatches::OnMessage(std::string_view message) {
 }
 
 // A refusal names no watch; the member answers in the order in which it was asked.
-// Null if the watch was dropped meanwhile.
-SharedWatch* JoinedWatches::TakeCreating(int64_t id) {
-  const auto asked =
-      id == -1 ? creating_.begin() : std::find(creating_.begin(), creating_.end(), id);
-  if (asked == creating_.end()) return nullptr;
-  const auto found = shared_.find(*asked);
+void JoinedWatches::OnAnswerToCreation(const WatchResponse& response) {
+  const auto asked = response.watch_id() == -1 ? creating_.begin()
+                                               : std::ranges::find(creating_, response.watch_id());
+  if (asked == creating_.end()) return;
+  const int64_t id = *asked;
   creating_.erase(asked);
-  return found == shared_.end() ? nullptr : found->second.get();
+  if (const auto found = shared_.find(id); found != shared_.end()) {
+    return OnCreated(found->second.get(), response);
+  }
+  // It was a guard, or a watch that was dropped meanwhile.
+  const auto next = shared_.find(id + 1);
+  if (response.canceled() && next != shared_.end() && NeedsGuard(next->second->spec)) {
+    SendCancel(next->first);
+    OnCreated(next->second.get(), response);
+  }
 }
 
 void JoinedWatches::OnCreated(SharedWatch* shared, const WatchResponse& response) {

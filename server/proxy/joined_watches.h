@@ -170,7 +170,9 @@ class JoinedWatches final : private AnswerHandler {
   void CreateAgain(const SharedWatch& shared, int64_t start_revision);
   void Send(const etcdserverpb::WatchRequest& request);
   void SendCancel(int64_t id);
-  SharedWatch* TakeCreating(int64_t id);
+  bool NeedsGuard(const WatchSpec& spec) const;
+  void SendCreate(etcdserverpb::WatchRequest request, int64_t id);
+  void OnAnswerToCreation(const etcdserverpb::WatchResponse& response);
   void OnCreated(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
   void OnFragment(SharedWatch* shared, etcdserverpb::WatchResponse* response, size_t bytes);
   void OnEvents(SharedWatch* shared, const etcdserverpb::WatchResponse& response);

@@ -250,6 +250,7 @@ etcdd_e2e_test(NAME take_over_refusals_test TIMEOUT 600 LABELS nightly-etcd)
 etcdd_e2e_test(NAME grpc_proxy_chaos_test TIMEOUT 180 LABELS nightly-api)
 etcdd_e2e_test(NAME grpc_proxy_test TIMEOUT 300)
 etcdd_e2e_test(NAME grpc_proxy_outage_test TIMEOUT 300 LABELS nightly-api)
+etcdd_e2e_test(NAME grpc_proxy_permissions_test TIMEOUT 180)
 etcdd_e2e_test(NAME grpc_proxy_watch_test TIMEOUT 300)
 etcdd_e2e_test(NAME tcp_gateway_test TIMEOUT 180)
 

@@ -163,7 +163,8 @@ class SwitchSimulation {
     for (int run = 0; run < 25 && !::testing::Test::HasFailure(); ++run) {
       last = runs_.Apply(command);
       if (last.action == Action::kDone) return;
-      if (absl::StrContains(last.text, "Roll back with a snapshot")) {
+      if (absl::StrContains(last.text, "Roll back with a snapshot") ||
+          absl::StrContains(last.text, "without --back")) {
         EXPECT_TRUE(goal == Goal::kEtcd && !CanGoBack()) << last.text;
         return;
       }
@@ -299,6 +300,52 @@ TEST(SwitchPlanTest, AMemberThatHasLeftGetsItsVoteBackWhileSshDoesNotReachAnothe
   left.etcdd = {};
   EXPECT_EQ(three.Apply({.goal = Goal::kEtcd}, {2}).text, "cannot reach 2: no answer");
   EXPECT_TRUE(left.data == Data::kOfEtcd && left.Votes()) << three.runs().history();
+}
+
+// Machine 2 dies when the others have come as far as `first` and `second`.
+void LoseMachineInFullStop(SwitchSimulation& three, Stage first, Stage second) {
+  for (const auto& [number, stage] : {std::pair(0U, first), {1U, second}, {2U, Stage::kStopped}}) {
+    AdoptedMachine& m = three.At(number);
+    m.has_old_etcd = true;
+    m.settings = three.cluster().settings;
+    if (stage == Stage::kPrepared) continue;
+    m.phase = stage;
+    m.is_full_stop = true;
+    m.etcd = {};
+  }
+  three.At(2).PowerOff();
+}
+
+TEST(SwitchPlanTest, AMachineThatDiesInAFullStopLeavesAWayToAServingCluster) {
+  struct Case {
+    Stage first;
+    Stage second;
+    Allowances refused;
+    const char* remedy;
+    Allowances works;
+  };
+  constexpr Allowances kThere = {.downtime = true};
+  constexpr Allowances kBack = {.goal = Goal::kEtcd};
+  constexpr Allowances kBackAnyway = {.unreachable = true, .goal = Goal::kEtcd};
+  for (const Case& each : {
+           Case{Stage::kStopped, Stage::kPrepared, kThere, "add --back", kBack},
+           Case{Stage::kStopped, Stage::kStopped, kBack, "add --ignore-unreachable", kBackAnyway},
+           Case{Stage::kConverting, Stage::kStopped, kBackAnyway, "without --back", kThere},
+       }) {
+    SwitchSimulation three(1, 3);
+    LoseMachineInFullStop(three, each.first, each.second);
+    EXPECT_TRUE(three.Apply(each.refused).text.ends_with(each.remedy)) << three.runs().history();
+    three.Apply(each.works);
+    EXPECT_TRUE(three.cluster().HasQuorum()) << three.runs().history();
+  }
+}
+
+TEST(SwitchPlanTest, ThePlanSaysWhenOnlyASnapshotLeadsBack) {
+  for (const size_t members : {1U, 2U, 3U}) {
+    const SwitchSimulation all(1, members);
+    const Step last = Plan(all.cluster().Read({}, true), {.downtime = true}).back();
+    EXPECT_EQ(absl::StrContains(last.text, "Only a snapshot leads back"), members < 3);
+  }
 }
 
 TEST(SwitchPlanTest, AFullStopInWhichNoMemberConvertsEndsWithEtcd) {

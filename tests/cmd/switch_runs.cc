@@ -351,7 +351,9 @@ bool SwitchRuns::Take(const Facts& facts, AdoptedMachine& m) {
     case kJoinEtcd:
       return Join(m);
     case kPromote:
-      Change([&] { m.role = m.IsReady() && cluster_.HasQuorum() ? Role::kVoter : m.role; });
+      Change([&] {
+        if (m.IsReady() && !m.is_cut_off && cluster_.HasQuorum()) m.role = Role::kVoter;
+      });
       break;
     default:
       ADD_FAILURE() << "nothing asks for that step";

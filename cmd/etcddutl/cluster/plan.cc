@@ -331,7 +331,7 @@ class Planner {
 
 void AssumeSuccess(Action action, Machine& m, Facts& facts) {
   using enum Action;
-  if (action > kRestart || !m.HasEtcdd()) return AssumeSwitchSuccess(action, m, facts);
+  if (IsOfSwitch(action) || !m.HasEtcdd()) return AssumeSwitchSuccess(action, m, facts);
   if (action == kCopyFiles || action == kStart || action == kRestart) {
     m.is_installed = true;
     m.stale_files.clear();

@@ -28,6 +28,14 @@ inline int Quorum(int voters) { return voters / 2 + 1; }
 
 inline bool IsVoter(const Machine& m) { return m.role == Role::kVoter; }
 inline bool IsRunning(const Machine& m) { return m.service >= Service::kStarting; }
+inline bool RunsEtcd(const Machine& m) {
+  return m.stage == Stage::kEtcd || m.stage == Stage::kPrepared;
+}
+// Its etcd has begun to stop, and no conversion is recorded yet.
+inline bool IsSwitching(const Machine& m) {
+  return m.stage == Stage::kStopping || m.stage == Stage::kStopped || m.stage == Stage::kConverting;
+}
+inline bool IsOfSwitch(Action action) { return action >= Action::kPrepare; }
 // Another run may be restarting a voter whose lock this one does not hold.
 inline bool IsDependable(const Machine& m) { return IsVoter(m) && m.serves && m.IsReached(); }
 

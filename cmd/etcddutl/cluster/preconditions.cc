@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "cmd/etcddutl/cluster/plan_rules.h"
 #include "server/base/check.h"
 
 namespace etcdd::utl::cluster {
@@ -104,20 +105,19 @@ void AssertPreconditions(const Facts& facts, const Step& step, Allowances allows
       break;
     case Action::kRemove:
       ETCDD_CHECK((m.is_removed || m.stage == Stage::kLeft) && facts.has_quorum);
-      ETCDD_CHECK(m.stage == Stage::kLeft ? m.service < Service::kStarting
+      ETCDD_CHECK(m.stage == Stage::kLeft ? !IsRunning(m)
                                           : OthersHaveQuorum(facts, m, /*is_removal=*/true));
       break;
     case Action::kRetire:  // deletes the secrets, without which the member cannot start
       ETCDD_CHECK(m.is_removed && (facts.has_quorum ? m.role == Role::kNone : !m.has_data));
       break;
     case Action::kSwitch:
-      ETCDD_CHECK(m.stage >= Stage::kPrepared && m.stage <= Stage::kConverting);
+      ETCDD_CHECK(m.stage == Stage::kPrepared || IsSwitching(m));
       ETCDD_CHECK(allows.downtime || !m.serves || m.stage == Stage::kConverting ||
                   OthersHaveQuorum(facts, m, /*is_removal=*/false));
       break;
     case Action::kLeave:
-      ETCDD_CHECK(m.service < Service::kStarting ||
-                  OthersHaveQuorum(facts, m, /*is_removal=*/false));
+      ETCDD_CHECK(!IsRunning(m) || OthersHaveQuorum(facts, m, /*is_removal=*/false));
       break;
     case Action::kJoinEtcd:  // sets the data aside
       ETCDD_CHECK(m.stage == Stage::kRemoved && facts.has_quorum && m.role != Role::kNone);

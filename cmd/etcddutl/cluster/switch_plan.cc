@@ -13,9 +13,11 @@ namespace etcdd::utl::cluster {
 namespace {
 
 constexpr char kWithSnapshot[] = "Roll back with a snapshot instead: see docs/migration.md";
+constexpr char kNoWayBack[] = ". Only a snapshot leads back to etcd";
+constexpr char kStopClients[] = ". Stop the clients first";
 constexpr int kVotersToGoBackMin = 3;
 
-bool RunsEtcd(const Machine& m) { return m.stage == Stage::kEtcd || m.stage == Stage::kPrepared; }
+bool HasDataOfEtcdd(const Machine& m) { return m.HasEtcdd() && m.has_data; }
 
 Step Checked(Step step) {
   step.needs_checks = true;
@@ -105,8 +107,8 @@ class SwitchPlanner {
   // A member that was migrated by hand does not show that an earlier run has saved one.
   MaybeStep Snapshot() const {
     if (facts_.has_snapshot || At({Stage::kSwitched}) != nullptr) return std::nullopt;
-    return Do(Action::kSnapshot, *Find(members_, &Machine::serves),
-              "Save a snapshot in the directory");
+    return Step{Action::kSnapshot, Find(members_, &Machine::serves)->peer_url,
+                "Save a snapshot as before-switch.db in the directory"};
   }
 
   Step WithDowntime(Step step, const std::string& cause) const {
@@ -133,7 +135,7 @@ class SwitchPlanner {
     if (next == nullptr) next = At({Stage::kPrepared});
     Step step = Checked(Switch(*next));
     if (KeepsQuorumWithout(facts_, *next, voters_)) return step;
-    step.text += members_.size() == 1 ? ". Only a snapshot leads back to etcd" : "";
+    step.text += voters_ < kVotersToGoBackMin ? kNoWayBack : "";
     return WithDowntime(step, absl::StrCat("the quorum needs ", next->name, " while it switches"));
   }
 
@@ -148,17 +150,26 @@ class SwitchPlanner {
            }) != nullptr;
   }
 
+  // No member of a full stop starts etcdd before that, so it holds for those out of reach too.
+  bool HaveAllStopped() const {
+    return Find(members_, RunsEtcd) == nullptr &&
+           (At({Stage::kConverting}) != nullptr || Find(members_, HasDataOfEtcdd) != nullptr);
+  }
+
   // No member may convert while another still runs etcd.
   MaybeStep AllAtOnce() const {
-    if (const MaybeStep step = UnlessAllAreReached()) return step;
+    if (MaybeStep step = UnlessAllAreReached(); step.has_value() && !HaveAllStopped()) {
+      if (Find(members_, IsSwitching) != nullptr)
+        step->text += ". To start etcd again on the others, add --back";
+      return step;
+    }
     const Machine* const running = At({Stage::kEtcd, Stage::kPrepared, Stage::kStopping});
     if (running == nullptr) {
       const Machine* const stopped = At({Stage::kStopped});
       if (stopped == nullptr) return Switch(*At({Stage::kConverting}));
       return Do(Action::kStartConversion, *stopped, "Start etcdd on ", stopped->name);
     }
-    const Machine* const ours =
-        Find(members_, [](const Machine& m) { return m.HasEtcdd() && m.has_data; });
+    const Machine* const ours = Find(members_, HasDataOfEtcdd);
     if (ours != nullptr && RunsEtcd(*running)) {
       return Do(Action::kRefuse, *ours, ours->name, " has etcdd already, but ",
                 facts_.full_stop_cause);
@@ -166,14 +177,14 @@ class SwitchPlanner {
     Step step = Do(Action::kStopServers, *running, "Stop etcd on ", running->name);
     const std::string cause = "all members must switch at once, because " + facts_.full_stop_cause;
     // Some members are stopped, so the others cannot be expected to serve.
-    if (At({Stage::kStopping, Stage::kStopped, Stage::kConverting}) != nullptr) {
+    if (Find(members_, IsSwitching) != nullptr) {
       return Prepare().value_or(WithDowntime(step, cause));
     }
-    if (!allows_.downtime) return WithDowntime(step, cause);
+    if (!allows_.downtime) return WithDowntime(step, cause + kStopClients);
     if (const MaybeStep first = Prepare()) return first;
     if (const MaybeStep first = UnlessAllServe()) return first;
     if (const MaybeStep first = Snapshot()) return first;
-    step.text += ". Only a snapshot leads back to etcd";
+    absl::StrAppend(&step.text, kStopClients, kNoWayBack);
     return Checked(WithDowntime(step, cause));
   }
 
@@ -227,13 +238,28 @@ class SwitchPlanner {
            }) != nullptr;
   }
 
+  MaybeStep UnlessFullStopCanEnd() const {
+    constexpr char kGoOn[] = "To finish the switch, repeat the command without --back";
+    if (Find(members_, RunsEtcd) != nullptr) return std::nullopt;  // so none has converted
+    if (const Machine* m = Find(members_, HasDataOfEtcdd)) {
+      return Do(Action::kRefuse, *m, m->name, " has converted its data, so etcd cannot run again. ",
+                kGoOn);
+    }
+    MaybeStep refusal = UnlessAllAreReached();
+    if (!refusal.has_value()) return std::nullopt;
+    if (allows_.unreachable && !HaveAllStopped()) return std::nullopt;
+    absl::StrAppend(&refusal->text, ". It may have converted its data. ",
+                    HaveAllStopped()
+                        ? kGoOn
+                        : "If it will not return with that data, add --ignore-unreachable");
+    return refusal;
+  }
+
   Step Back() const {
     // Data that is still etcd's needs no new member.
     if (facts_.full_stop_cause.empty()) {
       if (const Machine* m = At({Stage::kStopped})) return Resume(*m);
-    } else if (const MaybeStep step = UnlessAllAreReached()) {
-      return *step;
-    } else if (const MaybeStep barred = UnlessAllCanGoBack()) {
+    } else if (const MaybeStep barred = UnlessFullStopCanEnd()) {
       return *barred;
     }
     if (const Machine* m = At({Stage::kStopping, Stage::kConverting})) {
@@ -241,7 +267,7 @@ class SwitchPlanner {
       if (m->serves && m->stage == Stage::kConverting) return Switch(*m);
       // Its etcd may still vote, and Resume leaves that running.
       if (m->serves || !MayOthersConvert(*m)) return Resume(*m);
-      return Do(Action::kStopServers, *m, "End the switch of ", m->name);
+      return Do(Action::kStopServers, *m, "Stop etcdd on ", m->name);
     }
     if (const Machine* m = At({Stage::kStopped})) return Resume(*m);
     if (const MaybeStep step = UnlessAllAreReached()) return *step;
@@ -256,7 +282,7 @@ class SwitchPlanner {
     }
     if (const Machine* m = Find(members_, [](auto& each) { return each.role == Role::kLearner; })) {
       return Do(Action::kRefuse, *m,
-                "each member joins as a learner, and etcd takes no second one. ",
+                "each member joins as a learner, and etcd allows only one learner. ",
                 "First remove the learner ", m->name);
     }
     return Checked(Leave(*next));

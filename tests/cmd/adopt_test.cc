@@ -178,11 +178,15 @@ TEST(SurveyTest, EachRefusalNamesItsRemedy) {
       {{{"control-group", "/kubepods.slice/a.scope"}}, "docs/helm.md"},
       {{{"servers", "0"}}, "no etcd runs there. Start it"},
       {{{"servers", "2"}}, "several members"},
-      {{{"container", ""}}, "container. Replace its image"},
+      {{{"servers", "0"}, {"pod", ""}}, "docs/kubernetes.md"},
+      {{{"servers", "0"}, {"container", ""}}, "container. Replace its image"},
+      {{{"NetworkNamespacePath", "/run/netns/a"}}, "container"},
+      {{{"shared-unit", ""}}, "whose other programs would stop with it"},
+      {{{"IPAddressDeny", "0.0.0.0/0"}}, "Copy its IPAddress* lines"},
       {{{"RootDirectory", "/jail"}}, "container"},
       {{{"RootImage", "/etcd.raw"}}, "container"},
-      {{{"control-group", "/user.slice/session-1.scope"}}, "no system service"},
-      {{{"control-group", "/user.slice/user@1000.service/etcd.service"}}, "no system service"},
+      {{{"control-group", "/user.slice/session-1.scope"}}, "as a system service"},
+      {{{"control-group", "/user.slice/user@1000.service/etcd.service"}}, "as a system service"},
       {{{"DynamicUser", "yes"}}, "DynamicUser. Switch it by hand"},
       {{{"RequiredBy", "patroni.service"}}, "patroni.service would stop with etcd.service"},
       {{{"BoundBy", "a.service"}}, "with Wants="},
@@ -199,7 +203,7 @@ TEST(SurveyTest, EachRefusalNamesItsRemedy) {
       {{Flags("--enable-v2")}, "no v2 API"},
       {{Flags("--force-new-cluster")}, "--force-new-cluster"},
       {{Flags("--config-file /etc/gone.yml")}, "/etc/gone.yml"},
-      {{{"database", kNoSuchLine}}, "member/snap/db is no regular file"},
+      {{{"database", kNoSuchLine}}, "member/snap/db is not a regular file"},
       {{{"earlier-switch", ""}}, "default/member/member.etcd has files of an earlier member"},
       {{{"other-member", ""}}, "/var/lib/etcdd/member has files of an earlier member"},
       {{Flags("--key-file /pki/k"), {"path:2", ""}}, "/pki/k, which does not exist"},
@@ -231,6 +235,8 @@ TEST(SurveyTest, RefusesNothingThatOnlyResemblesAnObstacle) {
       {{"can-move", "no"}, {"purged", kNoSuchLine}, {"other-member", ""}},
       {Flags("--data-dir /home/etcd"), {"environment", ""}},  // it moves
       {Version("3.4.23")},
+      {{"container", ""}, {"pod", ""}},  // another cluster's, beside the service
+      {{"IPAddressDeny", "0.0.0.0/0"}, {"etcdd-filters-addresses", ""}},
   };
   for (const Variables& changes : cases) EXPECT_EQ(SurveyWith(changes).status(), absl::OkStatus());
 }

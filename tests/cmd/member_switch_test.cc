@@ -255,6 +255,18 @@ TEST(MemberSwitchTest, EtcdJoinsWithItsOwnPathsAndWithoutTheSettingsOfEtcdd) {
                                         {"ETCD_INITIAL_CLUSTER_STATE", "existing"}}));
 }
 
+TEST(MemberSwitchTest, EtcdJoinsWithTheNamesOfItsRelease) {
+  for (const std::string release : {"3.5.16", "3.6.4"}) {
+    SwitchMachine machine(kMoved);
+    machine.first.etcd.release = release;
+    machine.settings["ETCD_MAX_LEARNERS"] = "2";
+    for (const Server goal : {Server::kEtcdd, Server::kEtcd}) Reach(goal, machine);
+    const auto& given = machine.variables_to_join;
+    EXPECT_EQ(given.contains("ETCD_EXPERIMENTAL_MAX_LEARNERS"), release == "3.5.16");
+    EXPECT_EQ(given.contains("ETCD_MAX_LEARNERS"), release == "3.6.4");
+  }
+}
+
 TEST(MemberSwitchTest, AStepOutOfOrderChangesNothing) {
   SwitchMachine machine(kMoved);
   for (const MachineStep step : {Leave, Join}) EXPECT_TRUE(absl::IsAborted(machine.Take(step)));

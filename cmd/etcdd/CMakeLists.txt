@@ -40,6 +40,7 @@ etcdd_library(
   PRIVATE_DEPENDS
     etcdd_cli11
     etcdd_auth
+    etcdd_membership
     etcdd_objects
     etcdd_tls
     yaml-cpp)

@@ -12,6 +12,7 @@
 #include "cmd/etcdd/shared_settings.h"
 #include "cmd/etcdd/unit_advice.h"
 #include "server/base/status_macros.h"
+#include "server/membership/etcd_release.h"
 
 namespace etcdd::cmd {
 namespace {
@@ -23,6 +24,11 @@ constexpr uint64_t kDefaultSnapshotCount = 10000;
 constexpr absl::Duration kWatchProgressMin = absl::Milliseconds(100);
 
 absl::Status CheckBootstrapFlags(const FlagValues& values) {
+  const std::string replaced = values.Text("replaced-etcd-release");
+  if (!replaced.empty() && !membership::ParseExactRelease(replaced).has_value()) {
+    return Invalid(absl::StrCat("--replaced-etcd-release must be a release of etcd 3.4 or later, ",
+                                "such as 3.5.16 (set to \"", replaced, "\")"));
+  }
   if (values.Text("discovery-fallback") == "proxy") {
     return Invalid(
         "v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\"");
@@ -201,6 +207,8 @@ void FillMember(const FlagValues& values, Config* config) {
   config->auto_repair = values.Bool("auto-repair");
   config->auto_disarm_nospace = values.Bool("auto-disarm-nospace");
   config->allow_etcd34_clients = values.Bool("allow-etcd34-clients");
+  config->allow_replaced_etcd_clients = values.Bool("allow-replaced-etcd-clients");
+  config->replaced_etcd_release = values.Text("replaced-etcd-release");
   config->join_etcd_cluster = values.Bool("experimental-join-etcd-cluster");
   config->audit_log = {
       values.Text("audit-log-path"), values.Uint("audit-log-max-bytes"),

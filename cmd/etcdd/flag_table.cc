@@ -250,6 +250,9 @@ constexpr FlagRow kFlags[] = {
     {"take-over-etcd-data", T::kBool, "false", "", G::kOwn, S::kWorks,
      "migrate an etcd 3.4 to 3.7 data directory in place at startup; etcd's files are kept in "
      "DATA-DIR/member/member.etcd"},
+    {"replaced-etcd-release", T::kString, "", "", G::kOwn, S::kWorks,
+     "release of the etcd that wrote the data, such as 3.5.16, if no running member can tell it; "
+     "the cluster records it once"},
     {"io-threads", T::kInt, "-1", "", G::kOwn, S::kWorks,
      "threads for socket I/O and TLS under load, up to 64; -1: (CPUs - 2) / 2, at most 6"},
     {"memory-limit-bytes", T::kUint, "0", "", G::kOwn, S::kWorks,
@@ -307,6 +310,9 @@ constexpr FlagRow kFlags[] = {
     {"allow-etcd34-clients", T::kBool, "false", "", G::kOwn, S::kWorks,
      "with authentication enabled, allow member list and lease keepalive requests without a user, "
      "as etcd 3.4 does"},
+    {"allow-replaced-etcd-clients", T::kBool, "true", "", G::kOwn, S::kWorks,
+     "with authentication enabled, allow member list, lease keepalive and status requests without "
+     "a user, as far as the replaced etcd did"},
     {"audit-log-path", T::kString, "", "", G::kOwn, S::kWorks,
      "write a JSON line to this file for each change, login, denied request and admin operation"},
     {"audit-log-max-bytes", T::kUint, "104857600", "", G::kOwn, S::kWorks,

@@ -25,7 +25,7 @@ constexpr auto kMayDiffer = std::to_array<std::string_view>(
      "io-threads", "memory-",
      // They count at one start. server/daemon/health/settings_report.h adds what a rejoin needs.
      "version", "initial-cluster", "initial-cluster-", "join-secret-file", "discovery-",
-     "force-new-cluster", "force-new-cluster-", "take-over-etcd-data",
+     "force-new-cluster", "force-new-cluster-", "take-over-etcd-data", "replaced-etcd-release",
      "experimental-join-etcd-cluster",
      // Operators turn them on to look at one member.
      "logger", "log-", "enable-log-rotation", "warning-", "metrics", "enable-pprof",

@@ -3,13 +3,16 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "proto/raft_internal.pb.h"
 #include "server/apply/applier.h"
 #include "server/apply/request_reader.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/membership/etcd_differences.h"
 #include "server/membership/peer_identity.h"
+#include "server/membership/replaced_etcd.h"
 #include "server/metrics/server_metrics.h"
 
 namespace etcdd::apply {
@@ -26,6 +29,14 @@ ApplyResult Applier::ApplyMemberAttributes(std::string_view body, const ParsedRe
     parts_.cluster->SetMetEtcd(batch);
     ETCDD_LOG(kInfo, "the cluster shares its log with etcd",
               {{"noted-by-member-id", base::LogId(request.member_id())}});
+  }
+  const auto replaced = membership::ReplacedEtcdIn(body);
+  if (replaced.has_value() && parts_.cluster->replaced_etcd().empty()) {
+    const std::string release = membership::ReleaseText(*replaced);
+    parts_.cluster->SetReplacedEtcd(release, batch);
+    ETCDD_LOG(kInfo, "recorded the release of the replaced etcd",
+              {{"etcd-release", release},
+               {"differences", absl::StrJoin(membership::DifferencesFromEtcd(release), " ")}});
   }
   return {};
 }

@@ -35,6 +35,7 @@ enum class ConditionKind : uint8_t {
   kQuotaExceeded,
   kClientMemoryFull,
   kTooManyConnections,
+  kClientRefused,
   kDiskOutOfSpace,
   kDiskSlow,
   kDiskStallsRepeat,

@@ -165,6 +165,10 @@ struct Config {
   bool auto_disarm_nospace = true;
   // Clients may list the members and keep leases alive without a user, as with etcd 3.4.
   bool allow_etcd34_clients = false;
+  // The same for the requests that the replaced etcd allowed, and that clients need.
+  bool allow_replaced_etcd_clients = true;
+  // "3.5.16". It counts while the cluster has recorded none. Empty: not given.
+  std::string replaced_etcd_release;
   // Joins also a cluster whose members run etcd.
   bool join_etcd_cluster = false;
   BackupConfig backup;

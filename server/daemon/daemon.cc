@@ -319,6 +319,7 @@ class Daemon {
     AddNotes(config_, files, *server_, history_->replaced_at, vitals);
     if (const auto note = reuse_note_.TextAt(clock_.Wall())) vitals->add_notes(*note);
     if (const auto note = auto_compactor_->Note()) vitals->add_notes(*note);
+    for (const std::string& note : dispatcher_->authorizer().Notes()) vitals->add_notes(note);
     if (const auto backup = backup_.status()) ReportBackup(*backup, config_.backup, vitals);
     // Until then its list of members may be an old one.
     if (!server_->ready() || server_->stopped()) {
@@ -346,6 +347,7 @@ class Daemon {
     events_.Report(out);
     ReportSettings(config_, settings_watch_.Latest(), *server_, out);
     clients_.Report(out);
+    dispatcher_->authorizer().Report(out);
     audit_log_.Report(out);
     if (config_.backup.is_read_only) {
       out->push_back({base::ConditionKind::kBackupBehind,

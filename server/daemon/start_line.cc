@@ -100,6 +100,8 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"auto-disarm-nospace", config.auto_disarm_nospace},
        {"auto-compaction-min-retention", base::LogDuration(config.auto_compaction_retention_min)},
        {"allow-etcd34-clients", config.allow_etcd34_clients},
+       {"allow-replaced-etcd-clients", config.allow_replaced_etcd_clients},
+       {"replaced-etcd-release", config.replaced_etcd_release},
        {"experimental-join-etcd-cluster", config.join_etcd_cluster}});
 }
 

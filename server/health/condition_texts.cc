@@ -103,6 +103,10 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"too_many_connections", kWarning,
        "The member is near its limit of open files. At the limit, new clients wait.",
        "Close connections, or raise the hard limit of open files (LimitNOFILE) and restart it."},
+      {"client_refused", kWarning,
+       "The member refuses a known client again and again, for its login or its permissions.",
+       "Do what the detail says, or stop the client. The warning ends a minute after the last "
+       "refusal (docs/security.md, \"A client is refused\")."},
       {"disk_out_of_space", kWarning,
        "The disk has no space for puts. The member refuses them when its preallocated WAL or its "
        "memtables are full.",

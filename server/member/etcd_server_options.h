@@ -73,6 +73,10 @@ struct EtcdServerOptions {
   // While authentication is on, members are listed and leases kept alive for everybody, as in etcd
   // 3.4 (AUTH-035, AUTH-062).
   bool allow_etcd34_clients = false;
+  // The same for the methods that the replaced etcd allowed, and that clients need (AUTH-038).
+  bool allow_replaced_etcd_clients = true;
+  // The replaced etcd, as the operator has stated it (membership/replaced_etcd.h).
+  std::optional<membership::Release> stated_release = std::nullopt;
   // The etcd release that the cluster ran or emulated when this member joined it; nullopt: none.
   // The log then holds only entries that this release understands (membership/etcd_release.h).
   std::optional<membership::Release> joined_release = std::nullopt;

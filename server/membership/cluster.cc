@@ -59,6 +59,7 @@ absl::Status Cluster::Restore(const mvcc::View& view) {
   version_ = record(kClusterVersionKey, "");
   migration_finished_ = records.contains(kMigrationFinishedKey);
   met_etcd_ = records.contains(kMetEtcdKey);
+  replaced_etcd_ = record(kReplacedEtcdKey, "");
   had_downgrade_ = records.contains(kDowngradeKey);
   ETCDD_ASSIGN_OR_RETURN(refused_learners_, MembersFromJson(record(kRefusedLearnersKey, "[]")));
   ETCDD_ASSIGN_OR_RETURN(downgrade_, DowngradeFromJson(record(kDowngradeKey, "{}")));
@@ -183,6 +184,12 @@ void Cluster::RaiseFeatureLevel(mvcc::FeatureLevel level, mvcc::Batch& batch) {
 void Cluster::SetMetEtcd(mvcc::Batch& batch) {
   met_etcd_ = true;
   batch.Put(mvcc::Bucket::kCluster, kMetEtcdKey, "true");
+}
+
+void Cluster::SetReplacedEtcd(std::string release, mvcc::Batch& batch) {
+  ETCDD_CHECK(replaced_etcd_.empty());
+  replaced_etcd_ = std::move(release);
+  batch.Put(mvcc::Bucket::kCluster, kReplacedEtcdKey, replaced_etcd_);
 }
 
 void Cluster::KeepRefusedLearner(Member learner, mvcc::Batch& batch) {

@@ -31,6 +31,9 @@ struct Downgrade {
 inline constexpr std::string_view kMigrationFinishedKey = "etcdd_migration_finished";
 // The one for Cluster::met_etcd, which members of etcd do not write.
 inline constexpr std::string_view kMetEtcdKey = "etcdd_met_etcd";
+// The one for Cluster::replaced_etcd. It is outdated in the database of a member of etcd, which may
+// have been upgraded since a rollback.
+inline constexpr std::string_view kReplacedEtcdKey = "etcdd_replaced_etcd";
 
 class Cluster {
  public:
@@ -64,6 +67,8 @@ class Cluster {
   mvcc::FeatureLevel feature_level() const { return feature_level_; }
   // Whether a member has said in the log that etcd 3.7 writes, or wrote, entries of this cluster.
   bool met_etcd() const { return met_etcd_; }
+  // The etcd that the cluster ran before, "3.5.16"; empty: none is recorded. It is set only once.
+  const std::string& replaced_etcd() const { return replaced_etcd_; }
   // The bootstrap id in the founder's entry, if this process has applied it. It is not stored here.
   std::optional<uint64_t> founding_id() const { return founding_id_; }
   void SetFoundingId(uint64_t id) { founding_id_ = id; }
@@ -88,6 +93,7 @@ class Cluster {
   // Requires: `level` is above feature_level().
   void RaiseFeatureLevel(mvcc::FeatureLevel level, mvcc::Batch& batch);
   void SetMetEtcd(mvcc::Batch& batch);
+  void SetReplacedEtcd(std::string release, mvcc::Batch& batch);
 
   // A learner that this member refused for its own --max-learners, since the entry named no limit.
   // Members with another limit have added it, and may promote it (CLUS-013). The latest are kept.
@@ -115,6 +121,7 @@ class Cluster {
   bool migration_finished_ = false;
   mvcc::FeatureLevel feature_level_ = 0;
   bool met_etcd_ = false;
+  std::string replaced_etcd_;
   std::optional<uint64_t> founding_id_;
 };
 

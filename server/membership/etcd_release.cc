@@ -46,6 +46,7 @@ constexpr std::array<Supported, 6> kSupported = {{
 }  // namespace
 
 bool IsLenient(const Release& release) {
+  if (release.level == kEtcd34) return release.patch < 42;
   return release < (release.level == kEtcd36 ? Release{kEtcd36, 9} : Release{kEtcd35, 28});
 }
 
@@ -83,6 +84,15 @@ absl::StatusOr<Release> ParseRelease(std::string_view text) {
                    " applies some requests differently from later releases, so the members' data "
                    "would differ: first upgrade it to ",
                    ShortText(newest->level), ".", newest->patch_min, " or later"));
+}
+
+std::optional<Release> ParseExactRelease(std::string_view text) {
+  const std::optional<Version> level = ParseVersion(text);
+  const int patch = PatchOf(text);
+  if (!level.has_value() || *level < kEtcd34 || patch < 0 || std::ranges::count(text, '.') != 2) {
+    return std::nullopt;
+  }
+  return Release{*level, patch};
 }
 
 Release NamedRelease(const Cluster& cluster, std::optional<Release> joined) {

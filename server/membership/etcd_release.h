@@ -33,7 +33,8 @@ struct Release {
   friend auto operator<=>(const Release&, const Release&) = default;
 };
 
-// Whether the release is at most 3.5.27, or 3.6.0 to 3.6.8. Unlike later ones, these accept:
+// Whether the release is at most patch 3.4.41, 3.5.27 or 3.6.8. Unlike later ones, these accept:
+// - some requests without a login (replaced_etcd.h);
 // - a Txn whose sender lacks permission for its nested Txns, for the previous values that its puts
 //   return, or for the keys attached to their leases (AUTH-031);
 // - a Txn that exceeds the quota, if all its puts are in nested Txns (KV-080).
@@ -43,6 +44,8 @@ bool IsLenient(const Release& release);
 // Returns the range that contains a version such as "3.6.17". FailedPrecondition, with a text for
 // the operator: etcdd cannot share a cluster with that version.
 absl::StatusOr<Release> ParseRelease(std::string_view text);
+// Keeps the patch, and takes unsupported ones too. nullopt: it is no release of 3.4 or later.
+std::optional<Release> ParseExactRelease(std::string_view text);
 // "3.6.17", which ParseRelease takes.
 std::string ReleaseText(const Release& release);
 // The newest supported range of `level`. It is advertised when the patch is unknown.

@@ -50,6 +50,7 @@ etcdd_library(NAME etcdd_rpc
     watch_service.cc
     wide_txn_queue.cc
     call_load.cc
+    client_refusals.cc
     top_service.cc
     overview_service.cc
   HEADERS
@@ -57,6 +58,8 @@ etcdd_library(NAME etcdd_rpc
     call_load.h
     caller.h
     client_versions.h
+    client_refusals.h
+    recent_table.h
     contend.h
     dispatch.h
     duplicate_keys.h

@@ -1,19 +1,36 @@
 #include "server/rpc/authorizer.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "proto/parse_request.h"
+#include "proto/rpc.pb.h"
+#include "server/apply/wire.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/retry_elsewhere.h"
 #include "server/base/status_macros.h"
 #include "server/concurrency/store_calls.h"
+#include "server/membership/replaced_etcd.h"
+#include "server/rpc/caller.h"
 #include "server/rpc/permissions.h"
+#include "server/rpc/request.h"
 
 namespace etcdd::rpc {
 namespace {
 
 constexpr std::string_view kBearer = "Bearer ";
+
+// `etcdctl endpoint health` and the gRPC proxies read these keys, and take a denial as success.
+bool IsHealthProbe(const Call& call, const absl::Status& status) {
+  if (call.admission().route->method->keys != Keys::kRange || !absl::IsPermissionDenied(status)) {
+    return false;
+  }
+  const auto range = apply::ParseRange(call.request());
+  return range && range->range_end.empty() && (range->key == "health" || range->key == "a");
+}
 
 }  // namespace
 
@@ -70,7 +87,80 @@ absl::Status Authorizer::Check(CallContext& call, const Method& method,
   absl::Status may;
   if (auth_->enabled()) may = CheckPermission(*server_, method, who, request);
   Record(call, std::move(who)).IgnoreError();  // `may` has it where it matters
-  return may;
+  if (may.ok() || !IsExempt(method)) return may;
+  // A client whose login this member has yet to apply does not rely on the exemption.
+  if (ReasonOfRefusal(may).has_value() && !IsTokenAhead(call)) {
+    refusals_.OnExemption(FactsOf(call), method, server_->clock().Monotonic());
+  }
+  return absl::OkStatus();
+}
+
+std::optional<membership::Release> Authorizer::ReplacedEtcd() const {
+  const server::EtcdServerOptions& options = server_->options();
+  if (!options.allow_replaced_etcd_clients) return std::nullopt;
+  return membership::ReplacedEtcd(server_->cluster(), options.joined_release,
+                                  options.stated_release);
+}
+
+bool Authorizer::IsExempt(const Method& method) const {
+  const auto has_it = [&method](absl::Span<const std::string_view> names) {
+    return std::ranges::find(names, method.name()) != names.end();
+  };
+  if (server_->options().allow_etcd34_clients && has_it(membership::MethodsOfEtcd34Clients())) {
+    return true;
+  }
+  const std::optional<membership::Release> replaced = ReplacedEtcd();
+  return replaced.has_value() && has_it(membership::MethodsWithoutLogin(*replaced));
+}
+
+void Authorizer::CountLogin(const CallContext& call) const {
+  if (call.admission().who.username.empty()) return;
+  refusals_.OnLogin(FactsOf(call), server_->clock().Monotonic());
+}
+
+void Authorizer::CountRefusal(const CallContext& call, const absl::Status& status) const {
+  const std::optional<RefusalReason> reason = ReasonOfRefusal(status);
+  if (!reason.has_value()) return;
+  refusals_.OnRefusal(FactsOf(call), *call.admission().route->method, *reason,
+                      server_->clock().Monotonic());
+}
+
+void Authorizer::CountAnswer(const Call& call, const absl::Status& status) const {
+  if (call.method() != kLoginPath) {
+    if (!IsHealthProbe(call, status)) CountRefusal(call, status);
+    return;
+  }
+  etcdserverpb::AuthenticateRequest login;
+  if (!proto::ParseRequest(call.request(), &login)) return;
+  CallerFacts caller = FactsOf(call);
+  caller.user = login.name();
+  const absl::Duration now = server_->clock().Monotonic();
+  if (status.ok()) return refusals_.OnLogin(caller, now);
+  if (ReasonOfRefusal(status) == RefusalReason::kWrongPassword) {
+    refusals_.OnRefusal(caller, *call.admission().route->method, RefusalReason::kWrongPassword,
+                        now);
+  }
+}
+
+void Authorizer::Report(base::Conditions* out) const {
+  refusals_.Report(server_->clock().Monotonic(), out);
+}
+
+std::vector<std::string> Authorizer::Notes() const {
+  if (!auth_->enabled()) return {};
+  const absl::Duration now = server_->clock().Monotonic();
+  std::vector<std::string> notes = {refusals_.NoteOnStrangers(now),
+                                    refusals_.NoteOnExemptions(now)};
+  const std::optional<membership::Release> replaced = ReplacedEtcd();
+  if (replaced.has_value() && !membership::MethodsWithoutLogin(*replaced).empty()) {
+    notes.push_back(absl::StrCat(
+        membership::MethodList(membership::MethodsWithoutLogin(*replaced)),
+        " need no login, as with the replaced etcd ", membership::ShortText(replaced->level),
+        ". If no client relies on that, end it with --allow-replaced-etcd-clients=false "
+        "(docs/security.md, \"Requests without a login\")."));
+  }
+  std::erase(notes, "");
+  return notes;
 }
 
 absl::Status Authorizer::CheckToken(CallContext& call) const {
@@ -86,6 +176,9 @@ absl::Status Authorizer::Refusal(const CallContext& call, const Method& method,
     ETCDD_LOG(kWarn, "invalid auth token",
               {{"token-fingerprint", auth::TokenFingerprint(TokenOf(call))}});
   }
+  // A unary call may run again, and is counted at its answer.
+  const Route& route = *call.admission().route;
+  if (route.is_stream) route.authorizer->CountRefusal(call, status);
   if (!method.is_recipe() || base::IsRetryElsewhere(status)) return status;
   return concurrency::AsUnknown(status);
 }

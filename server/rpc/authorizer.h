@@ -9,6 +9,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -16,12 +18,16 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/types/span.h"
 #include "server/auth/auth_info.h"
+#include "server/base/condition.h"
 #include "server/base/lifetime.h"
 #include "server/member/local_member.h"
+#include "server/membership/etcd_release.h"
 #include "server/rpc/auditor.h"
 #include "server/rpc/call.h"
 #include "server/rpc/call_load.h"
+#include "server/rpc/client_refusals.h"
 #include "server/rpc/methods.h"
 #include "server/rpc/quorum_wait.h"
 
@@ -36,6 +42,8 @@ inline constexpr size_t kTokensAwaitedMax = 1000;
 // gets auth::kAnyRevision, so that constant auth changes cannot fail it. The entry of a token never
 // does: only its revision keeps it from taking effect behind a change of its password.
 inline constexpr uint8_t kRepeatsMax = 3;
+
+inline constexpr std::string_view kLoginPath = "/etcdserverpb.Auth/Authenticate";
 
 inline bool IsRead(Effect effect) {
   return effect == Effect::kLocalRead || effect == Effect::kRead;
@@ -76,6 +84,7 @@ class Authorizer {
   // Finishes a unary call and tells the auditor. Every unary call must be answered through this.
   void Answer(Call& call, absl::Status status, base::Reply&& reply = {}) const {
     if (auditor() != nullptr) auditor()->OnAnswer(call, status, reply);
+    if (!status.ok() || call.method() == kLoginPath) CountAnswer(call, status);
     call.Finish(std::move(status), std::move(reply));
   }
 
@@ -94,7 +103,17 @@ class Authorizer {
   // permissions.
   absl::Status CheckToken(CallContext& call) const;
 
-  // Returns the status to send to a rejected caller. Logs an invalid token.
+  // Whether anybody may call the method for the sake of an older etcd's clients (AUTH-038).
+  bool IsExempt(const Method& method) const;
+
+  // Remembers that the client has a login that works. A sample of the requests is enough.
+  void CountLogin(const CallContext& call) const;
+  // What the health report says of refused clients, and of those that rely on exempt methods.
+  void Report(base::Conditions* out) const;
+  std::vector<std::string> Notes() const;
+
+  // Returns the status to send to a rejected caller. Logs an invalid token, and counts the refusal
+  // of a stream.
   static absl::Status Refusal(const CallContext& call, const Method& method, absl::Status status);
 
   // Whether the call's token comes from a login that this member has not applied yet (AUTH-042).
@@ -119,6 +138,10 @@ class Authorizer {
   void Add(std::weak_ptr<OpenRequest> request);
 
  private:
+  // nullopt: there is none, or its clients get no exemption.
+  std::optional<membership::Release> ReplacedEtcd() const;
+  void CountAnswer(const Call& call, const absl::Status& status) const;
+  void CountRefusal(const CallContext& call, const absl::Status& status) const;
   void RunAwaitingChange();
   void TellOpen(void (OpenRequest::*event)());
   absl::Status Record(CallContext& call, absl::StatusOr<auth::AuthInfo> who) const;
@@ -127,6 +150,7 @@ class Authorizer {
   auth::AuthStore* const auth_;
   QuorumWait quorum_wait_{server_};
   CallLoad load_{this};
+  mutable ClientRefusals refusals_;               // statistics, which decide nothing
   std::vector<std::weak_ptr<OpenRequest>> open_;  // in order of arrival
   size_t purge_at_ = 0;                           // the size at which expired ones are removed
   size_t tokens_awaited_ = 0;

@@ -147,7 +147,10 @@ size_t AddKeys(const Admission& admission, const CallLoad::Sample& sample,
 void CallLoad::Add(CallContext& call, const Sample& sample, double weight) {
   EndPeriodLater();
   const Route& route = *call.admission().route;
-  if (!route.is_stream) authorizer_->LearnName(call);
+  if (!route.is_stream) {  // a stream may outlive its login
+    authorizer_->LearnName(call);
+    authorizer_->CountLogin(call);
+  }
   // A Lock or a Campaign adds no time, because it waits for other clients.
   const bool is_timed =
       sample.took_ns >= 0 && route.method->permission != Permission::kReadQueueWriteOwn;

@@ -95,8 +95,8 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
 
   // `verdict` is that of the stream's last check.
   server::LeaseCaller CallerFor(const absl::Status& verdict) const {
-    if (server_->options().allow_etcd34_clients) return {};
     const CallContext& call = stream_->context();
+    if (authorizer_.IsExempt(*call.admission().route->method)) return {};
     const auth::AuthStore& auth = authorizer_.auth();
     server::LeaseCaller caller{auth::kNobody, {}, !verdict.ok()};
     if (auth.enabled() && (verdict.ok() || absl::IsPermissionDenied(verdict))) {

@@ -51,7 +51,7 @@ constexpr Method kMethods[] = {
     {"/etcdserverpb.Cluster/MemberUpdate",
      kRoot, kRefuse, kOnce, kNone, {"/v3/cluster/member/update"}},
     {"/etcdserverpb.Cluster/MemberList",
-     kUserUnlessEtcd34, kRefuse, kRepeat, kNone, {"/v3/cluster/member/list"}},
+     kUser, kRefuse, kRepeat, kNone, {"/v3/cluster/member/list"}},
     {"/etcdserverpb.Cluster/MemberPromote",
      kRoot, kRefuse, kOnce, kNone, {"/v3/cluster/member/promote"}},
     {"/etcdserverpb.Maintenance/Alarm",

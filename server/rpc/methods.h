@@ -13,11 +13,11 @@
 
 namespace etcdd::rpc {
 
-// What the caller must have while authentication is on. permissions.h checks it.
+// What the caller must have while authentication is on. permissions.h checks it. A few methods
+// may be exempt (Authorizer::IsExempt).
 enum class Permission {
   kAnyone,             // not even a valid token
   kUser,               // any user (AUTH-035)
-  kUserUnlessEtcd34,   // the same, but for --allow-etcd34-clients
   kRoot,               // the role root (AUTH-033)
   kRootToChange,       // any user lists alarms; root raises and ends them
   kRootOrThatUser,     // AUTH-034
@@ -26,7 +26,7 @@ enum class Permission {
   kReadWatchedRange,   // for each watch of the stream (WATCH-007)
   kWrittenKeys,        // all keys of its log entry; apply checks them (AUTH-036)
   kTxnKeys,            // AUTH-031; apply checks a Txn that writes
-  kWriteLeaseKeys,     // AUTH-062, but for --allow-etcd34-clients
+  kWriteLeaseKeys,     // AUTH-062
   kReadKeysOfLeases,   // AUTH-064
   kReadSomeOfPrefix,   // any key under the prefix; the answer leaves out the others
   kReadQueue,          // the keys of a lock or an election (ELEC-007)
@@ -57,6 +57,8 @@ struct Method {
   Keys keys;
   std::array<std::string_view, 2> gateway_paths;  // "/v3/kv/put"; empty: none
 
+  // "Put".
+  std::string_view name() const { return path.substr(path.rfind('/') + 1); }
   // Locks and elections give all errors of the store the code Unknown (LOCK-007).
   bool is_recipe() const { return path.starts_with("/v3"); }
 };

@@ -88,7 +88,6 @@ absl::Status CheckKnown(const LocalMember& server, Permission permission, const 
     case Permission::kReadWatchedRange:
       break;
     case Permission::kUser:
-    case Permission::kUserUnlessEtcd34:
     case Permission::kWrittenKeys:
       return store.CheckUser(who);
     case Permission::kRoot:
@@ -138,12 +137,7 @@ absl::Status CheckKnown(const LocalMember& server, Permission permission, const 
 absl::Status CheckPermission(const LocalMember& server, const Method& method,
                              const absl::StatusOr<AuthInfo>& who, std::string_view request) {
   const Permission permission = method.permission;
-  const bool is_free_in_etcd34 =
-      permission == Permission::kUserUnlessEtcd34 || permission == Permission::kWriteLeaseKeys;
-  if (permission == Permission::kAnyone ||
-      (is_free_in_etcd34 && server.options().allow_etcd34_clients)) {
-    return absl::OkStatus();
-  }
+  if (permission == Permission::kAnyone) return absl::OkStatus();
   if (permission == Permission::kReadWatchedRange) return CheckWatch(server, who, request);
   // AUTH-036: what is wrong with a request is told first. A stream's handler has not seen it yet.
   if (method.keys == Keys::kRangeStream) {

@@ -224,6 +224,8 @@ etcdd_e2e_test(NAME tracing_test AS tracing_long WITH RealCollectorTest TroubleT
                LABELS nightly-api)
 
 # releases/
+etcdd_e2e_test(NAME clients_without_login_test TIMEOUT 1800 LABELS nightly-etcd)
+etcdd_e2e_test(NAME etcd_permissions_test TIMEOUT 1800 LABELS nightly-etcd)
 etcdd_e2e_test(NAME etcd_cluster_test TIMEOUT 200)
 etcdd_e2e_test(NAME feature_level_etcd_test TIMEOUT 1800 LABELS nightly-etcd)
 etcdd_e2e_test(NAME feature_level_test TIMEOUT 1800 LABELS nightly-etcd)

@@ -42,7 +42,7 @@ if docker info >/dev/null 2>&1; then
 fi
 [ "$tier" != release ] || exit 0
 
-for release in 3.7.0 3.7.1 3.6.17 3.5.36; do
+for release in 3.7.0 3.7.1 3.6.14 3.6.17 3.5.16 3.5.33 3.5.36; do
   ./build_etcd.sh "$release"
 done
 # Fills Go's cache for the etcdctl of the tarball.

@@ -234,10 +234,14 @@ absl::Status EndDowngrade(base::FileSystem& fs, const Source& source, const std:
 absl::Status Convert(const Offline& offline, const Source& source, const DataDir& from,
                      const std::string& backend_dir) {
   const auto amend = [&](mvcc::Backend& backend) -> absl::Status {
-    if (!IsFreshlyRestored(*offline.fs, from)) return CorrectMembers(*offline.fs, from, backend);
-    ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfLog(*offline.fs, from));
     const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
-    ETCDD_RETURN_IF_ERROR(ReplaceMembers(*backend.NewView(), members, *batch));
+    if (IsFreshlyRestored(*offline.fs, from)) {
+      ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfLog(*offline.fs, from));
+      ETCDD_RETURN_IF_ERROR(ReplaceMembers(*backend.NewView(), members, *batch));
+    } else {
+      ETCDD_RETURN_IF_ERROR(CorrectMembers(*offline.fs, from, backend));
+      batch->Delete(mvcc::Bucket::kCluster, membership::kReplacedEtcdKey);
+    }
     return backend.Write(*batch);
   };
   return MakeBackend(offline, *source.database, backend_dir, amend);

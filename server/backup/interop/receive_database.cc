@@ -25,6 +25,7 @@ absl::StatusOr<std::unique_ptr<const mvcc::View>> WithOwnClusterRecords(
     std::unique_ptr<const mvcc::View> view) {
   ETCDD_ASSIGN_OR_RETURN(auto cluster, mvcc::ReadBucket(*view, mvcc::Bucket::kCluster));
   cluster.erase(std::string(membership::kMigrationFinishedKey));
+  cluster.erase(std::string(membership::kReplacedEtcdKey));
   const auto version = cluster.find("clusterVersion");
   if (version != cluster.end() &&
       membership::ParseVersion(version->second) >= membership::kOwnLevel) {

@@ -13,6 +13,7 @@
 #include "server/base/status_macros.h"
 #include "server/member/cluster/removal_context.h"
 #include "server/membership/peer_identity.h"
+#include "server/membership/replaced_etcd.h"
 
 namespace etcdd::server {
 namespace {
@@ -118,14 +119,19 @@ void Members::PublishAfter(absl::Duration delay) {
 
 void Members::NoteEtcd(bool beside_etcd) {
   const membership::Cluster& cluster = *parts_.cluster;
-  if (!published_ || noting_etcd_ || cluster.met_etcd() ||
-      membership::WrittenLevel(cluster, options_.joined_release) < membership::kOwnLevel ||
-      !(beside_etcd || membership::SharesLogWithEtcd(cluster, options_.joined_release))) {
-    return;
-  }
+  if (!published_ || noting_etcd_) return;
+  const membership::Version level = membership::WrittenLevel(cluster, options_.joined_release);
+  const bool meets_etcd =
+      !cluster.met_etcd() && level >= membership::kOwnLevel &&
+      (beside_etcd || membership::SharesLogWithEtcd(cluster, options_.joined_release));
+  // A snapshot from etcd lacks the record. The entries of etcd 3.4 have no place for it.
+  const bool lacks_record =
+      cluster.replaced_etcd().empty() && level > membership::kEtcd34 &&
+      membership::ReplacedEtcd(cluster, options_.joined_release, options_.stated_release);
+  if (!meets_etcd && !lacks_record) return;
   noting_etcd_ = true;
   parts_.member->Propose(apply::RequestKind::kClusterMemberAttrSet,
-                         OwnAttributes().append(membership::kMetEtcd),
+                         OwnAttributes().append(meets_etcd ? membership::kMetEtcd : ""),
                          [this](const absl::Status&, const base::Reply&) { noting_etcd_ = false; });
 }
 
@@ -136,7 +142,11 @@ std::string Members::OwnAttributes() const {
   for (const std::string& url : options_.client_urls) {
     request.mutable_member_attributes()->add_client_urls(url);
   }
-  return request.SerializeAsString();
+  // At each start, for the members that ran etcd or etcdd 1.5.0 when it was recorded.
+  const auto replaced =
+      membership::ReplacedEtcd(*parts_.cluster, options_.joined_release, options_.stated_release);
+  return request.SerializeAsString().append(replaced ? membership::ReplacedEtcdField(*replaced)
+                                                     : "");
 }
 
 // --- Proposing -----------------------------------------------------------------------------------

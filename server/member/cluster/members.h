@@ -52,6 +52,7 @@ class Members {
     absl::Duration tick_interval;
     absl::Duration request_timeout;
     std::optional<membership::Release> joined_release = std::nullopt;  // as EtcdServerOptions
+    std::optional<membership::Release> stated_release = std::nullopt;  // likewise
     uint64_t learners_max = 1;
     bool keeps_removed_out = false;  // as Cluster::KeepsOut
   };
@@ -68,8 +69,9 @@ class Members {
   // A message to the leader is lost. If that may have been the proposal of Publish, it is repeated
   // as soon as such losses end.
   void OnLeaderUnreachable();
-  // Says in the log, unless it says so already, that etcd 3.7 has a part in it: from that entry on
-  // all members of etcdd know (Cluster::met_etcd). `beside_etcd`: a member runs etcd.
+  // Says in the log, unless it says so already, that etcd 3.7 has a part in it (Cluster::met_etcd),
+  // and which etcd was replaced. From that entry on all members of etcdd know. `beside_etcd`: a
+  // member runs etcd.
   void NoteEtcd(bool beside_etcd);
 
   // Whether the cluster keeps a majority with the change, as far as this member can see. Add and

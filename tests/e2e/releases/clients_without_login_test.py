@@ -1,0 +1,141 @@
+"""A cluster keeps serving the requests without a login that its etcd served and that clients need,
+whatever happens to its members. doctor names their clients, and the clients that it refuses."""
+
+import json
+import time
+import unittest
+import urllib.error
+import urllib.request
+
+import logins
+import member
+import released
+from archive_case import ArchiveTest
+from chaos_case import STEADY_TICKS
+from doctor_case import DoctorCase, names
+from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
+
+_AS_ROOT = ("--user", f"root:{logins.PASSWORD}")
+_AGENT = "Patroni/4.0.7"
+
+
+def post(to, path, body=None, agent=_AGENT):
+    """Whether the JSON gateway serves the request without a token."""
+    request = urllib.request.Request(f"http://{to.endpoint}/v3/{path}",
+                                     json.dumps(body or {}).encode(), {"User-Agent": agent})
+    try:
+        with urllib.request.urlopen(request, timeout=20):
+            return True
+    except urllib.error.HTTPError as error:
+        assert b"user name is empty" in error.read(), error
+        return False
+
+
+def lists_members(*members):
+    return {post(m, "cluster/member/list") for m in members}
+
+
+class ClientsWithoutLoginTest(MixedCase, DoctorCase, ArchiveTest):
+    ticks = STEADY_TICKS
+
+    def setUp(self):
+        ArchiveTest.setUp(self)
+
+    def migrated(self, release, *flags):
+        cluster = self.started(3, *self.ticks, *ETCD_FLAGS, kind=kind_of(release))
+        logins.turn_on(self.clients[cluster.members[0]], "app")
+        before = lists_members(*cluster.members)
+        for index, old in enumerate(cluster.members):
+            self.assertEqual(old.terminate(), 0)
+            new = cluster.members[index] = self.heir(old)
+            self.addCleanup(old.stop)
+            new.args += flags
+            self.renew(new.start())
+            self.assertEqual(lists_members(new), before)
+        return cluster
+
+    def restart(self, m, *flags, program=None):
+        self.assertEqual(m.terminate(), 0)
+        m.program = program or member.etcdd_binary()
+        m.args += flags
+        self.renew(m.start())
+
+    def finish(self, cluster):
+        self.utl("migrate-cluster", "--peer-urls", cluster.members[0].peer_url, "--finish",
+                 "--yes")
+        for m in cluster.members:
+            self.restart(m)
+
+    def from_file(self, path):
+        data_dir = self.path(f"restored-{time.monotonic_ns()}")
+        self.utl("snapshot", "restore", path, "--data-dir", data_dir)
+        return self.member(data_dir=data_dir).start()
+
+    def test_it_outlives_the_finish_a_replacement_a_rollback_and_restores(self):
+        cluster = self.migrated("3.5.16", "--backup-url", self.url)
+        first = cluster.members[0]
+        unfinished = self.save(first, "early", *_AS_ROOT)
+        self.assertEqual(lists_members(self.from_file(unfinished)), {True})
+        self.finish(cluster)
+        self.assertEqual(lists_members(*cluster.members), {True})
+
+        for program in (released.program(), None):
+            for m in cluster.members:
+                self.restart(m, program=program)
+            self.assertEqual(lists_members(*cluster.members), {program is None})
+
+        lost = cluster.members[2]
+        lost_id = self.clients[lost].status().header.member_id
+        lost.kill()
+        login = self.until("a login", lambda: logins.log_in(self.clients[first], "root"))
+        self.unlist(cluster.members[:2], lost_id, login)
+        cluster.forget(lost)
+        self.assertEqual(lists_members(self.add(cluster, member.Member, OURS, login)), {True})
+
+        self.assertEqual(lists_members(self.from_file(self.save(first, "late", *_AS_ROOT))), {True})
+        self.assertEqual(lists_members(self.from_file(self.restore_file())), {True})
+
+    def test_a_cluster_from_a_strict_etcd_stays_strict(self):
+        cluster = self.migrated("3.5.33")
+        self.finish(cluster)
+        self.assertEqual(lists_members(*cluster.members), {False})
+
+    def test_members_of_the_previous_release_learn_it_later(self):
+        cluster = self.started(3, *self.ticks,
+                               kind=lambda: member.Member(program=released.program()))
+        told, other, last = cluster.members
+        logins.turn_on(self.clients[told])
+        self.restart(told, "--replaced-etcd-release=3.6.4")
+        told.args.pop()
+        for m in (other, last, told):
+            self.restart(m)
+        self.until("all know it", lambda: lists_members(*cluster.members) == {True})
+
+    def test_doctor_names_who_relies_on_it_and_who_is_locked_out_by_its_end(self):
+        old = self.started(1, kind=kind_of("3.5.16")).members[0]
+        logins.turn_on(self.clients[old], "app")
+        self.assertEqual(old.terminate(), 0)
+        m = self.heir(old).start()
+        self.assertIn("--replaced-etcd-release", m.log_text())
+        self.assertEqual(lists_members(m), {False})
+
+        self.restart(m, "--replaced-etcd-release=3.5.16")
+        self.assertEqual(lists_members(m), {True})
+        notes = " ".join(self.is_silent(m, *_AS_ROOT)["member_notes"])
+        self.assertIn(f"127.0.0.1 ({_AGENT}) sent MemberList", notes)
+
+        self.restart(m, "--allow-replaced-etcd-clients=false")
+
+        def after_a_try():
+            self.assertEqual(lists_members(m), {False})
+            return self.doctor(m, *_AS_ROOT)
+        self.until("a note", lambda: "has sent MemberList" in str(after_a_try()["member_notes"]))
+        self.assertEqual(names(after_a_try()), [])
+        self.assertTrue(post(m, "auth/authenticate", {"name": "app", "password": logins.PASSWORD}))
+        condition, = self.until("a condition", lambda: after_a_try()["conditions"])
+        self.assertEqual(condition["name"], "client_refused")
+        self.assertRegex(condition["detail"], f"{_AGENT}.*MemberList.*--allow-etcd34-clients")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -14,12 +14,17 @@ namespace {
 
 constexpr char kJsonType[] = "application/json";
 
-// {"code":5,"message":"..."}
-std::string ErrorJson(const absl::Status& status) {
-  std::string body = absl::StrCat("{\"code\":", static_cast<int>(status.code()), ",\"message\":");
-  base::AppendJsonString({status.message().data(), status.message().size()}, &body);
-  body.push_back('}');
-  return body;
+std::string QuotedMessage(const absl::Status& status) {
+  std::string quoted;
+  base::AppendJsonString({status.message().data(), status.message().size()}, &quoted);
+  return quoted;
+}
+
+// {"code":5,"message":"...",...} as in etcd 3.7, followed by the members that etcd 3.5 has instead.
+// Patroni reads only those, and without them does not learn that it must log in.
+std::string ErrorJson(const absl::Status& status, const std::string& members_of_etcd35) {
+  return absl::StrCat("{\"code\":", static_cast<int>(status.code()),
+                      ",\"message\":", QuotedMessage(status), ",", members_of_etcd35, "}");
 }
 
 }  // namespace
@@ -48,7 +53,9 @@ int HttpStatusOf(absl::StatusCode code) {
 }
 
 std::string ErrorLine(const absl::Status& status) {
-  return absl::StrCat("{\"error\":", ErrorJson(status), "}\n");
+  const std::string codes = absl::StrCat("\"grpc_code\":", static_cast<int>(status.code()),
+                                         ",\"http_code\":", HttpStatusOf(status.code()));
+  return absl::StrCat("{\"error\":", ErrorJson(status, codes), "}\n");
 }
 
 net::Http1Response ErrorAnswer(const absl::Status& status) {
@@ -61,7 +68,7 @@ net::Http1Response ErrorAnswer(const absl::Status& status) {
     for (char& c : text) c = c == '\r' || c == '\n' ? ' ' : c;
     response.headers.emplace_back("WWW-Authenticate", std::move(text));
   }
-  response.body = ErrorJson(status);
+  response.body = ErrorJson(status, "\"error\":" + QuotedMessage(status));
   return response;
 }
 

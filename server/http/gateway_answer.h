@@ -17,7 +17,7 @@ namespace etcdd::http {
 
 int HttpStatusOf(absl::StatusCode code);
 
-// {"error":{"code":5,"message":"..."}} and a line end: the last line of a stream.
+// {"error":{"code":5,"message":"...",...}} and a line end: the last line of a stream.
 std::string ErrorLine(const absl::Status& status);
 
 // An answer that says why there is no other.

@@ -164,7 +164,12 @@ def _comparable(answer):
         decoded["leases"] = _lasting(decoded["leases"])
         if not decoded["leases"]:
             del decoded["leases"]
+    # etcdd's errors also have the members that those of etcd 3.5 have.
+    if isinstance(decoded, dict) and isinstance(decoded.get("error"), dict):
+        for name in "grpc_code", "http_code":
+            decoded["error"].pop(name, None)
     if isinstance(decoded, dict) and "message" in decoded:
+        decoded.pop("error", None)
         # The texts of errors in JSON and base64 are other ones.
         message = re.sub(r"(?s)^(proto:|json:|invalid character|unexpected ).*", "JSON",
                          decoded["message"])

@@ -119,8 +119,6 @@ class GatewayTest(MemberTest):
                 theirs = post(stock, path, body)
                 answer = post(ours, path, body)
                 expected = json.loads(theirs[2])
-                if theirs[0] != 200:
-                    expected.pop("error", None)  # only in older releases
                 self.assertEqual(masked(json.loads(answer[2])), masked(expected))
                 # 3.4 answers FailedPrecondition with 412.
                 self.assertEqual(answer[0], 400 if theirs[0] == 412 else theirs[0])

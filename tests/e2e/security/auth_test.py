@@ -173,10 +173,11 @@ class AuthTest(ProcessesTest):
         key = {"key": "YWxpY2U="}
         self.assertEqual(post("kv/put", key, login["token"])[0], 200)
         self.assertEqual(post("kv/put", key, "Bearer " + login["token"])[0], 200)
+        denied, no_user = "etcdserver: permission denied", "etcdserver: user name is empty"
         self.assertEqual(post("kv/put", {"key": "Ym9i"}, login["token"]),
-                         (403, {"code": 7, "message": "etcdserver: permission denied"}))
-        self.assertEqual(post("kv/put", key), (400, {"code": 3,
-                                                     "message": "etcdserver: user name is empty"}))
+                         (403, {"code": 7, "message": denied, "error": denied}))
+        self.assertEqual(post("kv/put", key),
+                         (400, {"code": 3, "message": no_user, "error": no_user}))
         self.assertEqual(post("kv/put", key, "junk")[0], 401)
         # AUTH-065: the member asks itself as root.
         for page in "health", "readyz":

@@ -71,6 +71,14 @@ class GatewayTest : public ::testing::Test {
     EXPECT_EQ(answer.content_type, "application/json");
     EXPECT_EQ(answer.body, body);
   }
+  static std::string Error(int code, const std::string& text) {
+    return absl::StrCat(R"({"code":)", code, R"(,"message":")", text, R"(","error":")", text,
+                        "\"}");
+  }
+  static std::string StreamError(int code, int status, const std::string& text) {
+    return absl::StrCat(R"({"error":{"code":)", code, R"(,"message":")", text, R"(","grpc_code":)",
+                        code, R"(,"http_code":)", status, "}}\n");
+  }
   // Ids and terms are the fixture's affair.
   std::string Header(int64_t revision) {
     const auto& identity = member_.server->identity();
@@ -150,21 +158,19 @@ TEST_F(GatewayTest, LeasesUnderBothPaths) {
 
 TEST_F(GatewayTest, ErrorsInEtcdsForm) {
   ExpectAnswer(Post("/v3/lease/revoke", R"({"ID":9})"), 404,
-               R"({"code":5,"message":"etcdserver: requested lease not found"})");
-  ExpectAnswer(Post("/v3/kv/put", "{}"), 400,
-               R"({"code":3,"message":"etcdserver: key is not provided"})");
-  ExpectAnswer(Post("/v3/kv/put", R"({"key":)"), 400, R"({"code":3,"message":"unexpected EOF"})");
-  ExpectAnswer(Post("/v3/kv/nope", "{}"), 404, R"({"code":5,"message":"Not Found"})");
-  ExpectAnswer(Post("/v3/", "{}"), 404, R"({"code":5,"message":"Not Found"})");
-  ExpectAnswer(Begin("/v3/kv/put", "", {}, "GET")->answer, 501,
-               R"({"code":12,"message":"Method Not Allowed"})");
+               Error(5, "etcdserver: requested lease not found"));
+  ExpectAnswer(Post("/v3/kv/put", "{}"), 400, Error(3, "etcdserver: key is not provided"));
+  ExpectAnswer(Post("/v3/kv/put", R"({"key":)"), 400, Error(3, "unexpected EOF"));
+  ExpectAnswer(Post("/v3/kv/nope", "{}"), 404, Error(5, "Not Found"));
+  ExpectAnswer(Post("/v3/", "{}"), 404, Error(5, "Not Found"));
+  ExpectAnswer(Begin("/v3/kv/put", "", {}, "GET")->answer, 501, Error(12, "Method Not Allowed"));
   EXPECT_EQ(Post("/v3/auth/role/add", R"({"name":"r"})").status, 200);
   // One byte too long once it is a message.
   const std::string key((kMessageBytesMax + 1) / 3 * 4, 'A');
   ExpectAnswer(Post("/v3/kv/put", absl::StrCat(R"({"key":")", key, "\"}")), 429,
-               absl::StrCat(R"({"code":8,"message":"grpc: received message larger than max ()",
-                            (kMessageBytesMax + 1) / 3 * 3 + 4, " vs. ", kMessageBytesMax,
-                            ")\"}"));
+               Error(8, absl::StrCat("grpc: received message larger than max (",
+                                     (kMessageBytesMax + 1) / 3 * 3 + 4, " vs. ", kMessageBytesMax,
+                                     ")")));
 }
 
 TEST_F(GatewayTest, AliasesAndTheRoot) {
@@ -256,8 +262,8 @@ TEST_F(GatewayTest, MalformedMessagesEndAStream) {
   early->Arrive("{\"create_request\":7}");
   ASSERT_EQ(early->answers, 1);
   ExpectAnswer(early->answer, 400,
-               "{\"error\":{\"code\":3,\"message\":\"proto: (line 1:19): invalid value for message "
-               "field create_request\"}}\n");
+               StreamError(3, 400,
+                           "proto: (line 1:19): invalid value for message field create_request"));
   ASSERT_TRUE(member_.LeaseGrant(7, 60).ok());
   const auto late = Begin("/v3/lease/keepalive", "");
   late->Arrive("{\"ID\":7}");
@@ -266,8 +272,7 @@ TEST_F(GatewayTest, MalformedMessagesEndAStream) {
   EXPECT_FALSE(late->ended);
   late->Arrive("");
   EXPECT_TRUE(late->ended);
-  EXPECT_TRUE(absl::EndsWith(late->written,
-                             "}\n{\"error\":{\"code\":3,\"message\":\"unexpected EOF\"}}\n"));
+  EXPECT_TRUE(absl::EndsWith(late->written, "}\n" + StreamError(3, 400, "unexpected EOF")));
   member_.Run();
   EXPECT_EQ(early.use_count(), 1);
   EXPECT_EQ(late.use_count(), 1);
@@ -291,7 +296,7 @@ TEST_F(GatewayTest, HeadersBecomeMetadata) {
   EXPECT_EQ(read->Find("x-bin"), "foo");
   EXPECT_EQ(read->Find("x-other"), std::nullopt);
   ExpectAnswer(Post("/v3/kv/put", R"({"key":"Zm9v"})", {{"grpc-timeout", "1x"}}), 400,
-               R"({"code":3,"message":"invalid grpc-timeout: 1x"})");
+               Error(3, "invalid grpc-timeout: 1x"));
   // And the dispatcher sees it.
   member_.Crash();
   ASSERT_TRUE(member_.Start(/*wait_until_ready=*/false).ok());
@@ -301,8 +306,7 @@ TEST_F(GatewayTest, HeadersBecomeMetadata) {
   const auto exchange = std::make_shared<FakeExchange>(
       "POST", "/v3/watch", net::Http1Headers{{"Grpc-Metadata-Hasleader", "true"}});
   site_->Serve(exchange);
-  ExpectAnswer(exchange->answer, 503,
-               "{\"error\":{\"code\":14,\"message\":\"etcdserver: no leader\"}}\n");
+  ExpectAnswer(exchange->answer, 503, StreamError(14, 503, "etcdserver: no leader"));
   member_.Run();
 }
 
@@ -347,7 +351,7 @@ TEST(HttpStatusOfTest, EachCode) {
   }
   const net::Http1Response answer = ErrorAnswer(absl::UnauthenticatedError("a\r\nb: \"c\""));
   EXPECT_EQ(Field(answer, "WWW-Authenticate"), "a  b: \"c\"");
-  EXPECT_EQ(answer.body, "{\"code\":16,\"message\":\"a\\r\\nb: \\\"c\\\"\"}");
+  EXPECT_EQ(answer.body, Error(16, R"(a\r\nb: \"c\")"));
 }
 
 // Keeps what it gets, for the test to answer.
@@ -460,7 +464,7 @@ TEST_F(GatewayRequestTest, DeadlineEndsACall) {
   EXPECT_EQ(exchange->answers, 0);
   clock_.AdvanceBy(absl::Milliseconds(1));
   EXPECT_EQ(exchange->answer.status, 504);
-  EXPECT_EQ(exchange->answer.body, R"({"code":4,"message":"context deadline exceeded"})");
+  EXPECT_EQ(exchange->answer.body, Error(4, "context deadline exceeded"));
   EXPECT_TRUE(held_.call->cancelled());
   EXPECT_EQ(held_.cancels, 1);
   held_.call->Finish(absl::OkStatus(), "");
@@ -513,8 +517,7 @@ TEST_F(GatewayRequestTest, StreamEndsTellTheHandlerLaterAndOnce) {
   EXPECT_EQ(held_.half_closes, 1);
   held_.stream->Send("");
   held_.stream->Finish(absl::DataLossError("torn"));
-  EXPECT_EQ(exchange->written,
-            "{\"result\":{}}\n{\"error\":{\"code\":15,\"message\":\"torn\"}}\n");
+  EXPECT_EQ(exchange->written, "{\"result\":{}}\n" + StreamError(15, 500, "torn"));
   EXPECT_TRUE(exchange->ended);
   EXPECT_EQ(held_.dones, 0);
   EXPECT_FALSE(held_.stream->Send(""));
@@ -562,8 +565,7 @@ TEST_F(GatewayRequestTest, DeadlineAndCancelEndAStream) {
   held_.stream->Send("");
   clock_.AdvanceBy(absl::Seconds(1));
   EXPECT_TRUE(late->ended);
-  EXPECT_EQ(late->written, "{\"result\":{}}\n{\"error\":{\"code\":4,\"message\":\"context "
-                           "deadline exceeded\"}}\n");
+  EXPECT_EQ(late->written, "{\"result\":{}}\n" + StreamError(4, 504, "context deadline exceeded"));
   EXPECT_EQ(held_.dones, 1);
   const auto gone = Begin("/v3/watch");
   gone->Cancel();

@@ -61,6 +61,7 @@ etcdd_library(
     etcdd_request_keys
     etcdd_retry_pacer
     etcdd_rpc_methods
+    etcdd_watch_refusal
     etcdd_proto)
 
 etcdd_library(

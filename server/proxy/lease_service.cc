@@ -8,6 +8,7 @@
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/base/retry_elsewhere.h"
+#include "server/rpc/watch_refusal.h"
 
 namespace etcdd::proxy {
 
@@ -19,15 +20,15 @@ class KeepAliveSession final : public std::enable_shared_from_this<KeepAliveSess
       : service_(service), stream_(std::move(stream)), metadata_(MetadataOf(*stream_)) {}
 
   void Begin() {
-    LeaseService::Joined& joined = service_->joined_[metadata_];
-    if (joined.renewals == nullptr) {
+    std::unique_ptr<JoinedRenewals>& joined = service_->joined_[metadata_];
+    if (joined == nullptr) {
       RequestStart start;
       start.method = "/etcdserverpb.Lease/LeaseKeepAlive";
       start.metadata = metadata_;
-      joined.renewals = std::make_unique<JoinedRenewals>(service_->upstream_, std::move(start));
+      joined = std::make_unique<JoinedRenewals>(service_->upstream_, std::move(start));
     }
-    ++joined.clients;
-    renewals_ = joined.renewals.get();
+    renewals_ = joined.get();
+    renewals_->AddClient(this);
     auto self = shared_from_this();
     rpc::Stream::Events events;
     events.on_message = [self](std::string_view message) { self->OnMessage(message); };
@@ -71,9 +72,8 @@ class KeepAliveSession final : public std::enable_shared_from_this<KeepAliveSess
   }
 
   void End() {
-    renewals_->Forget(this);
-    const auto found = service_->joined_.find(metadata_);
-    if (--found->second.clients == 0) service_->joined_.erase(found);
+    renewals_->RemoveClient(this);
+    if (renewals_->unused()) service_->joined_.erase(metadata_);
   }
 
   LeaseService* const service_;
@@ -86,7 +86,8 @@ class KeepAliveSession final : public std::enable_shared_from_this<KeepAliveSess
 
 // --- many clients, one stream
 
-void JoinedRenewals::Forget(KeepAliveSession* client) {
+void JoinedRenewals::RemoveClient(KeepAliveSession* client) {
+  clients_.erase(client);
   // The lease stays: its answer is on the way.
   size_t abandoned = 0;
   for (PendingRenewal& pending : pending_) {
@@ -145,6 +146,8 @@ void JoinedRenewals::OnEnd(RequestEnd end) {
   // A member answers in order: it refused the first one. Where none can serve, all fail.
   const size_t refused = lost ? 0 : absl::IsUnavailable(end.status) ? pending.size() : 1;
   std::set<KeepAliveSession*> failed;
+  // A refusal that answers no renewal is about the login, which all clients share.
+  if (pending.empty() && rpc::IsAccessError(end.status)) failed = clients_;
   for (size_t i = 0; i < pending.size(); ++i) {
     const auto [client, lease] = pending[i];
     if (client == nullptr) continue;

@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <string_view>
 
 #include "server/proxy/caller.h"
@@ -34,9 +35,12 @@ class JoinedRenewals final : private AnswerHandler {
   JoinedRenewals(Upstream* upstream, RequestStart start)
       : upstream_(upstream), start_(std::move(start)) {}
 
+  void AddClient(KeepAliveSession* client) { clients_.insert(client); }
+  void RemoveClient(KeepAliveSession* client);
+  bool unused() const { return clients_.empty(); }
+
   // Leads to one call of OnRenewed, or to OnFailed for all of the client; not from within this one.
   void Renew(KeepAliveSession* client, int64_t lease);
-  void Forget(KeepAliveSession* client);
 
  private:
   void TellIfNoMember();
@@ -53,6 +57,7 @@ class JoinedRenewals final : private AnswerHandler {
   std::unique_ptr<Upstream::Request> request_;  // null while there is nothing to renew
   bool answered_ = false;                       // the member has answered on this stream
   std::deque<PendingRenewal> pending_;          // in the order of the answers to come
+  std::set<KeepAliveSession*> clients_;
 };
 
 class LeaseService {
@@ -62,13 +67,9 @@ class LeaseService {
 
  private:
   friend class KeepAliveSession;
-  struct Joined {
-    std::unique_ptr<JoinedRenewals> renewals;
-    size_t clients = 0;
-  };
 
   Upstream* const upstream_;
-  std::map<Metadata, Joined> joined_;
+  std::map<Metadata, std::unique_ptr<JoinedRenewals>> joined_;
 };
 
 }  // namespace etcdd::proxy

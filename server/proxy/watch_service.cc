@@ -9,6 +9,7 @@
 #include "proto/rpc.pb.h"
 #include "server/base/retry_elsewhere.h"
 #include "server/proxy/long_response.h"
+#include "server/rpc/watch_refusal.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -51,7 +52,7 @@ class WatchService::ClientWatch final : public Watcher {
   // Cancels that came while it was the last to be created. They wait, since the answer to it
   // decides which ids there are.
   std::vector<int64_t> cancels_behind;
-  bool over = false;               // ended by a compaction; its id stays taken (WATCH-020)
+  bool over = false;               // ended; after a compaction its id stays taken (WATCH-020)
   bool has_long_response = false;  // that it has not begun to read
 
  private:
@@ -73,7 +74,10 @@ class WatchService::Session final : public JoinedWatches::Client,
     auto self = shared_from_this();
     rpc::Stream::Events events;
     events.on_message = [self](std::string_view message) { self->OnMessage(message); };
-    events.on_half_close = [self] {};  // WATCH-010: the watches go on
+    events.on_half_close = [self] {  // WATCH-010: the watches go on
+      self->is_half_closed_ = true;
+      self->EndIfRefused();
+    };
     events.on_writable = [self] { self->GoOn(); };
     events.on_done = [self] { self->End(); };
     stream_->SetEvents(std::move(events));
@@ -142,17 +146,20 @@ class WatchService::Session final : public JoinedWatches::Client,
     }
     Tell(answer);
     for (const int64_t id : cancels) Cancel(id);
+    last_refusal_ = rpc::RefusalOf(answer.cancel_reason());
+    EndIfRefused();
   }
 
   void OnCanceled(ClientWatch* watch, const WatchResponse& response) {
     WatchResponse answer = response;
     answer.set_created(false);
     answer.set_watch_id(watch->id);
+    watch->over = true;
+    // The member's stream may go on for the watches of other clients.
+    const absl::Status refusal = rpc::RefusalOf(response.cancel_reason());
+    if (rpc::IsAccessError(refusal) && !HasWatches()) return OnFailed(refusal);
     Tell(answer);
-    if (response.compact_revision() != 0) {
-      watch->over = true;
-      return;
-    }
+    if (response.compact_revision() != 0) return;
     --service_->watchers_;
     watches_.erase(watch->id);
   }
@@ -169,7 +176,9 @@ class WatchService::Session final : public JoinedWatches::Client,
     return true;
   }
 
-  void OnFailed(const absl::Status& status) override { stream_->Finish(status); }
+  void OnFailed(const absl::Status& status) override {
+    stream_->Finish(rpc::EndOfWatches(*stream_, status));
+  }
 
   // Its client would resume a watch after the last event, which may be compacted. So watches stay,
   // unless their client has asked to learn of an outage.
@@ -179,6 +188,17 @@ class WatchService::Session final : public JoinedWatches::Client,
   }
 
  private:
+  bool HasWatches() const {
+    return !creating_.empty() ||
+           std::ranges::any_of(watches_, [](const auto& each) { return !each.second->over; });
+  }
+
+  void EndIfRefused() {
+    if (rpc::EndsEmptyStream(*stream_, last_refusal_, is_half_closed_) && !HasWatches()) {
+      OnFailed(last_refusal_);
+    }
+  }
+
   void OnMessage(std::string_view message) {
     WatchRequest request;
     if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
@@ -264,6 +284,8 @@ class WatchService::Session final : public JoinedWatches::Client,
   std::vector<std::unique_ptr<ClientWatch>> creating_;  // not answered yet, in order
   std::map<int64_t, std::unique_ptr<ClientWatch>> watches_;
   int64_t next_id_ = 0;
+  absl::Status last_refusal_;  // OK if the last creation was admitted
+  bool is_half_closed_ = false;
   std::unique_ptr<LongResponse> long_;
   ClientWatch* long_watch_ = nullptr;  // whose it is
   std::vector<std::string> deferred_;  // until its last fragment

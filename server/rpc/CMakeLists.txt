@@ -21,6 +21,12 @@ etcdd_library(NAME etcdd_retry_pacer
   HEADERS retry_pacer.h
   DEPENDS absl::time)
 
+etcdd_library(NAME etcdd_watch_refusal
+  SOURCES watch_refusal.cc
+  HEADERS watch_refusal.h
+  DEPENDS absl::status etcdd_rpc_call
+  PRIVATE_DEPENDS absl::strings etcdd_base)
+
 etcdd_library(NAME etcdd_rpc
   SOURCES
     auth_service.cc
@@ -81,4 +87,4 @@ etcdd_library(NAME etcdd_rpc
   DEPENDS
     absl::btree absl::status absl::strings etcdd_member etcdd_rpc_call etcdd_rpc_methods etcdd_watch
     etcdd_request_keys etcdd_retry_pacer
-  PRIVATE_DEPENDS etcdd_backup_stream etcdd_concurrency etcdd_proto)
+  PRIVATE_DEPENDS etcdd_backup_stream etcdd_concurrency etcdd_proto etcdd_watch_refusal)

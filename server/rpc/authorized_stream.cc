@@ -266,6 +266,10 @@ void AuthorizedStream::OnOutage() {
 
 void AuthorizedStream::OnAuthChanged() {
   if (over_ || !authorizer_->auth().enabled()) return;
+  if (on_login_lost_ && inner_->admission().login.has_value()) {
+    const absl::Status login = authorizer_->Identify(*inner_).status();
+    if (!login.ok()) return on_login_lost_(login);
+  }
   if (parts_.has_value()) return parts_->reauthorize(authorizer_->Identify(*inner_));
   if (!last_message_.has_value()) return;
   absl::Status may = authorizer_->Check(*inner_, *method_, *last_message_);

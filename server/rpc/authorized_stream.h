@@ -58,6 +58,12 @@ class AuthorizedStream final : public OpenRequest,
   void Finish(absl::Status status);
   const CallContext& context() const { return *inner_; }
 
+  // For a stream of many requests, which has no last message to check again. Calls `handler` after
+  // a change of users that ends a login which the stream has used.
+  void OnLoginLost(std::function<void(const absl::Status&)> handler) {
+    on_login_lost_ = std::move(handler);
+  }
+
   // --- For a stream whose requests the leader authorizes ---
 
   // `on_message` replaces the event of that name. It also gets rejected messages, and no message
@@ -115,6 +121,7 @@ class AuthorizedStream final : public OpenRequest,
   const Method* const method_;
   base::ClientMemory* const memory_;
   Stream::Events events_;  // the handler's
+  std::function<void(const absl::Status&)> on_login_lost_;
   OnVerdict on_verdict_;
   std::optional<Parts> parts_;
   base::MemoryAccount last_message_bytes_;

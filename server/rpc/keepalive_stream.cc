@@ -32,14 +32,16 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
   void OnMessage(std::string_view message, const absl::Status& verdict) {
     etcdserverpb::LeaseKeepAliveRequest request;
     const bool is_valid = proto::ParseRequest(message, &request);
-    Open* const open = &open_.emplace_back();
-    open->id = request.id();
-    open->revision = server_->store().revision();
-    bytes_.Add(kBytesPerOpenKeepAlive + kBytesPerUndecidedKeepAlive);
+    Open* const open = Append(request.id());
     if (!verdict.ok() && (!is_valid || !authorizer_.CanCatchUp())) return Refuse(open, verdict);
     if (!is_valid) return Decide(open, MalformedRequest());
     Renew(open, verdict);
     if (!HasRoom()) stream_->Pause();
+  }
+
+  // The stream ends after the answers that are due, unless keepalives need no login.
+  void OnLoginLost(const absl::Status& status) {
+    if (!failed_ && !stream_->Check(MessageOf({})).ok()) Decide(Append(/*id=*/0), status);
   }
 
   void OnHalfClose() {
@@ -82,6 +84,14 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
     std::string message;
     base::AppendVarintField(1, static_cast<uint64_t>(open.id), &message);
     return message;
+  }
+
+  Open* Append(int64_t id) {
+    Open* const open = &open_.emplace_back();
+    open->id = id;
+    open->revision = server_->store().revision();
+    bytes_.Add(kBytesPerOpenKeepAlive + kBytesPerUndecidedKeepAlive);
+    return open;
   }
 
   bool HasRoom() const {
@@ -201,6 +211,9 @@ void ServeKeepAlives(server::Leases* leases, const std::shared_ptr<AuthorizedStr
   // The events own the handler.
   stream->DeliverWithVerdicts([handler = self.get()](auto message, const absl::Status& verdict) {
     handler->shared_from_this()->OnMessage(message, verdict);
+  });
+  stream->OnLoginLost([handler = self.get()](const absl::Status& status) {
+    handler->shared_from_this()->OnLoginLost(status);
   });
 }
 

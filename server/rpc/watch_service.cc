@@ -1,9 +1,9 @@
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "mvcc/watch/watch_state.h"
 #include "proto/parse_request.h"
 #include "proto/rpc.pb.h"
@@ -11,21 +11,13 @@
 #include "server/metrics/top/names.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/services.h"
+#include "server/rpc/watch_refusal.h"
 
 namespace etcdd::rpc {
 namespace {
 
 // Of a new watch's keys, with the one in its request.
 constexpr size_t kWatchKeyCopies = 3;
-
-// A status as etcd's watches tell it (WATCH-006).
-std::string CancelReason(const absl::Status& status) {
-  const char* code = status.code() == absl::StatusCode::kPermissionDenied    ? "PermissionDenied"
-                     : status.code() == absl::StatusCode::kUnauthenticated   ? "Unauthenticated"
-                     : status.code() == absl::StatusCode::kResourceExhausted ? "ResourceExhausted"
-                                                                             : "InvalidArgument";
-  return absl::StrCat("rpc error: code = ", code, " desc = ", status.message());
-}
 
 // One Watch stream: decodes requests for the hub's WatchStream and carries its messages out. Owned
 // by the events it has set on the stream, and so by the stream itself until it is over.
@@ -43,15 +35,18 @@ class WatchSession final : public mvcc::WatchSink,
     auto self = shared_from_this();
     Stream::Events events;
     events.on_message = [self](std::string_view message) { self->OnMessage(message); };
-    events.on_half_close = [] {};  // WATCH-010: the watches go on
+    events.on_half_close = [self] {  // WATCH-010: the watches go on
+      self->is_half_closed_ = true;
+      self->EndIfRefused();
+    };
     events.on_writable = [self] {
       if (self->watches_ != nullptr) self->watches_->OnWritable();
     };
     events.on_done = [self] { self->watches_.reset(); };
     stream_->SetEvents(std::move(events));
-    stream_->AuthorizeInParts(
-        {[this](const absl::Status& status) { watches_->RejectCreate(CancelReason(status)); },
-         [this](const auto& who) { EndForbiddenWatches(who); }});
+    stream_->AuthorizeInParts({[this](const absl::Status& status) { Refuse(status); },
+                               [this](const auto& who) { EndForbiddenWatches(who); }});
+    stream_->OnLoginLost([this](const absl::Status& status) { End(status); });
   }
 
   bool Send(std::string_view head, const base::Bytes& events) override {
@@ -93,27 +88,50 @@ class WatchSession final : public mvcc::WatchSink,
     const size_t key_bytes = request.key().size() + request.range_end().size();
     base::ClientMemory& memory = *server_->client_memory();
     if (memory.HasRoom(bytes_.owner(), kWatchKeyCopies * key_bytes)) {
+      last_refusal_ = absl::OkStatus();
       watches_->Create(ToCreate(request));
       return;
     }
     memory.Refuse().IgnoreError();  // watches have a text of their own
-    watches_->RejectCreate(CancelReason(absl::ResourceExhaustedError(
+    Refuse(absl::ResourceExhaustedError(
         "etcdserver: no memory for new leases and watches on this member; cancel some watches, use "
-        "another member, or raise this member's memory limit")));
+        "another member, or raise this member's memory limit"));
+  }
+
+  void Refuse(const absl::Status& status) {
+    last_refusal_ = status;
+    watches_->RejectCreate(CancelReason(status));
+    EndIfRefused();
+  }
+
+  void EndIfRefused() {
+    if (watches_ == nullptr) return;
+    if (!EndsEmptyStream(stream_->context(), last_refusal_, is_half_closed_)) return;
+    const auto is_over = [](const auto& each) { return IsOver(*each.second); };
+    if (std::ranges::all_of(watches_->watchers(), is_over)) End(last_refusal_);
+  }
+
+  void End(const absl::Status& error) { stream_->Finish(EndOfWatches(stream_->context(), error)); }
+
+  static bool IsOver(const mvcc::Watcher& watcher) {
+    return watcher.place == mvcc::Watcher::Place::kDead;
   }
 
   void EndForbiddenWatches(const absl::StatusOr<auth::AuthInfo>& who) {
     auth::AuthStore& store = server_->auth();
     if (who.ok() && store.MayEverything(*who)) return;
     std::vector<std::pair<int64_t, absl::Status>> forbidden;
+    bool any_goes_on = false;
     for (const auto& [id, watcher] : watches_->watchers()) {
-      if (watcher->place == mvcc::Watcher::Place::kDead) continue;
+      if (IsOver(*watcher)) continue;
       const mvcc::KeyRange& range = watcher->range;
       const std::string_view end = !range.single && range.end.empty() ? mvcc::kToTheEnd : range.end;
       absl::Status may = who.status();
       if (may.ok()) may = store.CheckPermission(*who, auth::Access::kRead, {range.key, end});
+      any_goes_on |= may.ok();
       if (!may.ok()) forbidden.emplace_back(id, std::move(may));
     }
+    if (!any_goes_on && !forbidden.empty()) return End(forbidden.front().second);
     for (const auto& [id, status] : forbidden) watches_->Cancel(id, CancelReason(status));
   }
 
@@ -137,6 +155,8 @@ class WatchSession final : public mvcc::WatchSink,
   const std::shared_ptr<AuthorizedStream> stream_;
   base::MemoryAccount bytes_;
   std::unique_ptr<mvcc::WatchStream> watches_;
+  absl::Status last_refusal_;  // OK if the last creation was admitted
+  bool is_half_closed_ = false;
 };
 
 }  // namespace

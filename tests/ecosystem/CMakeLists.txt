@@ -36,6 +36,7 @@ ecosystem_test(NAME prometheus_test TIMEOUT 300)
 ecosystem_test(NAME python_etcd3_test TIMEOUT 300)
 ecosystem_test(NAME python_etcd3gw_test TIMEOUT 300)
 ecosystem_test(NAME python_tooz_test TIMEOUT 300)
+ecosystem_test(NAME security_recipes_test TIMEOUT 900)
 
 foreach(server etcd etcdd)
   set(name kubernetes_conformance_${server})

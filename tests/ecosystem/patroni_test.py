@@ -146,16 +146,33 @@ class PatroniTest(ProcessesTest):
         self.switch(two, one)
         self.assertEqual(m.errors(), [])
 
-    def test_authentication(self):
-        """A user who may touch nothing but Patroni's keys, and tokens that end all the time."""
-        m = self.member("--auth-token-ttl", "3", "--allow-etcd34-clients").start()
-        ctl = etcdctl.Etcdctl(m.endpoint)
-        for command in ("user add root:secret", "user grant-role root root", "role add patroni",
-                        "role grant-permission patroni readwrite --prefix /service/",
-                        "user add patroni:pass", "user grant-role patroni patroni", "auth enable"):
-            result = ctl.run(*command.split())
+    def as_root(self, m, *commands):
+        for command in commands:
+            result = etcdctl.Etcdctl(m.endpoint, "--user=root:secret").run(*command.split())
             self.assertEqual(result.code, 0, (command, result))
-        one, two = self.nodes({"hosts": [m.endpoint], "username": "patroni", "password": "pass"})
+
+    def nodes_with_a_password(self, m):
+        """Their user may touch nothing but Patroni's keys."""
+        self.as_root(m, "user add root:secret", "user grant-role root root", "role add patroni",
+                     "role grant-permission patroni readwrite --prefix /service/",
+                     "user add patroni:pass", "user grant-role patroni patroni", "auth enable")
+        return self.nodes({"hosts": [m.endpoint], "username": "patroni", "password": "pass"})
+
+    def test_a_failover_after_the_password_was_rotated(self):
+        m = self.member("--allow-etcd34-clients").start()
+        one, two = self.nodes_with_a_password(m)
+        self.as_root(m, "user add second:new", "user grant-role second patroni")
+        for node in one, two:
+            node.reload(username="second", password="new")
+        self.outlasts_the_lease(one, two)
+        self.as_root(m, "user delete patroni")
+        self.outlasts_the_lease(one, two)
+        self.kill_and_return(one, two)
+
+    def test_authentication(self):
+        """Tokens that end all the time."""
+        m = self.member("--auth-token-ttl", "3", "--allow-etcd34-clients").start()
+        one, two = self.nodes_with_a_password(m)
         self.kill_and_return(one, two)
         m.kill()  # With it go the tokens.
         m.start()

@@ -93,6 +93,15 @@ class Node:
                 stdout=log, stderr=log, start_new_session=True, **_user())
         return self
 
+    def reload(self, **store):
+        """Changes the section `etcd3` of the settings, and has Patroni read them."""
+        with open(self.settings, encoding="utf-8") as file:
+            settings = json.load(file)
+        settings["etcd3"].update(store)
+        with open(self.settings, "w", encoding="utf-8") as file:
+            json.dump(settings, file, indent=1)
+        self.process.send_signal(signal.SIGHUP)
+
     def _postgres(self):
         """The process id of PostgreSQL; None when there is none."""
         try:

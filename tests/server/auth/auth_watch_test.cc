@@ -42,6 +42,12 @@ class AuthWatchTest : public AuthServiceTest {
     EXPECT_EQ(response.watch_id(), -1);
     EXPECT_EQ(response.cancel_reason(), reason);
   }
+  // The stream has ended with `error`, after `count` responses.
+  static void ExpectEnded(const std::shared_ptr<rpc::FakeStream>& stream, size_t count,
+                          ErrorId error) {
+    EXPECT_EQ(stream->sent.size(), count);
+    EXPECT_THAT(stream->status.value_or(absl::OkStatus()), Fails(error));
+  }
 };
 
 constexpr char kDenied[] =
@@ -55,17 +61,28 @@ TEST_F(AuthWatchTest, RefusalsLeaveTheStreamUsable) {  // WATCH-006, AUTH-032
   Create(stream, "a");
   EXPECT_FALSE(Last(stream, 2).canceled());
   EXPECT_EQ(Last(stream, 2).watch_id(), 0);
+}
 
+TEST_F(AuthWatchTest, AStreamWithoutALoginEndsAfterItsRefusal) {  // WATCH-006
+  EnableAuth();
   const auto anonymous = OpenWatch("");
   Create(anonymous, "a");
   ExpectRefused(Last(anonymous, 1),
                 "rpc error: code = InvalidArgument desc = etcdserver: user name is empty");
+  ExpectEnded(anonymous, 1, ErrorId::kUserEmpty);
   rpc::FakeHeaders junk;
   junk.metadata["token"] = "junk";
   const auto unknown = Open("Watch/Watch", junk);
   Create(unknown, "a");
   ExpectRefused(Last(unknown, 1),
                 "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token");
+  ExpectEnded(unknown, 1, ErrorId::kInvalidAuthToken);
+
+  junk.metadata["client-api-version"] = "3.7.5";
+  const auto of_go_client = Open("Watch/Watch", junk);
+  Create(of_go_client, "a");
+  EXPECT_TRUE(Last(of_go_client, 1).canceled());
+  EXPECT_FALSE(of_go_client->status.has_value());
 }
 
 TEST_F(AuthWatchTest, OneKeyDoesNotOpenAllThatFollow) {  // WATCH-007
@@ -99,7 +116,7 @@ TEST_F(AuthWatchTest, APermissionTakenAwayEndsItsWatches) {
   etcdserverpb::AuthUserDeleteRequest erase;
   erase.set_name("alice");
   ASSERT_TRUE(CallAs("root", "Auth/UserDelete", erase).ok());
-  EXPECT_TRUE(Last(stream, 5).canceled());
+  ExpectEnded(stream, 4, ErrorId::kPermissionDenied);
   EXPECT_EQ(member_.server->watch_hub().stats().watchers, 1u);
 }
 
@@ -108,8 +125,7 @@ TEST_F(AuthWatchTest, AWatchWithoutAUserEndsWhenAuthIsEnabled) {  // WATCH-008
   Create(stream, "a");
   EnableAuth();
   ASSERT_TRUE(Put("root", "a").ok());
-  EXPECT_EQ(Last(stream, 2).cancel_reason(),
-            "rpc error: code = InvalidArgument desc = etcdserver: user name is empty");
+  ExpectEnded(stream, 1, ErrorId::kUserEmpty);
 }
 
 TEST_F(AuthWatchTest, AWatchOutlivesItsTokenButNotThePassword) {
@@ -132,8 +148,7 @@ TEST_F(AuthWatchTest, AWatchOutlivesItsTokenButNotThePassword) {
   change.set_password("new");
   ASSERT_TRUE(CallAs("root", "Auth/UserChangePassword", change).ok());
   ASSERT_TRUE(Put("root", "a").ok());
-  EXPECT_EQ(Last(stream, 4).cancel_reason(),
-            "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token");
+  ExpectEnded(stream, 3, ErrorId::kInvalidAuthToken);
 }
 
 TEST_F(AuthWatchTest, NoEventBehindARevocationInTheSameBatchIsSent) {
@@ -153,7 +168,7 @@ TEST_F(AuthWatchTest, NoEventBehindARevocationInTheSameBatchIsSent) {
                                {"root", auth::kAnyRevision});
   member_.Run();
   ASSERT_EQ(revision(), 3);
-  EXPECT_EQ(Last(stream, 3).cancel_reason(), kDenied);  // after "created" and the first event
+  ExpectEnded(stream, 2, ErrorId::kPermissionDenied);  // after "created" and the first event
 }
 
 TEST_F(AuthWatchTest, AStreamThatEndedIsNotAskedAgain) {

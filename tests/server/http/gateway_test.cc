@@ -23,6 +23,15 @@
 namespace etcdd::http {
 namespace {
 
+std::string Error(int code, const std::string& text) {
+  return absl::StrCat(R"({"code":)", code, R"(,"message":")", text, R"(","error":")", text, "\"}");
+}
+
+std::string StreamError(int code, int status, const std::string& text) {
+  return absl::StrCat(R"({"error":{"code":)", code, R"(,"message":")", text, R"(","grpc_code":)",
+                      code, R"(,"http_code":)", status, "}}\n");
+}
+
 using server::MemberFixture;
 using transport::FakeExchange;
 
@@ -70,14 +79,6 @@ class GatewayTest : public ::testing::Test {
     EXPECT_EQ(answer.status, status);
     EXPECT_EQ(answer.content_type, "application/json");
     EXPECT_EQ(answer.body, body);
-  }
-  static std::string Error(int code, const std::string& text) {
-    return absl::StrCat(R"({"code":)", code, R"(,"message":")", text, R"(","error":")", text,
-                        "\"}");
-  }
-  static std::string StreamError(int code, int status, const std::string& text) {
-    return absl::StrCat(R"({"error":{"code":)", code, R"(,"message":")", text, R"(","grpc_code":)",
-                        code, R"(,"http_code":)", status, "}}\n");
   }
   // Ids and terms are the fixture's affair.
   std::string Header(int64_t revision) {

@@ -10,6 +10,7 @@ etcdd_test(NAME auth_test
 
 etcdd_test(NAME auth_service_test
   SOURCES
+    auth_exemption_test.cc
     auth_identity_test.cc
     auth_password_test.cc
     auth_requests_test.cc

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "gtest/gtest.h"
+#include "server/membership/replaced_etcd.h"
 #include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::membership {
@@ -36,6 +37,31 @@ class EtcdReleaseTest : public ::testing::Test {
 TEST_F(EtcdReleaseTest, RefusesThePatchThatAppliesNestedPutsWithoutSpace) {
   EXPECT_TRUE(absl::IsFailedPrecondition(ParseRelease("3.7.0").status()));
   EXPECT_TRUE(ParseRelease("3.7.1").ok());
+}
+
+TEST_F(EtcdReleaseTest, AnExactReleaseNeedsItsPatch) {
+  EXPECT_EQ(ParseExactRelease("3.5.9"), (Release{kEtcd35, 9}));
+  for (const char* text : {"", "3.5", "v3.5.9", "3.5.9-rc.1", "3.3.27"}) {
+    EXPECT_EQ(ParseExactRelease(text), std::nullopt) << text;
+  }
+}
+
+TEST_F(EtcdReleaseTest, PatchedReleasesExemptNoMethod) {
+  for (const char* text : {"3.4.41", "3.5.27", "3.6.8"}) {
+    EXPECT_FALSE(MethodsWithoutLogin(*ParseExactRelease(text)).empty()) << text;
+  }
+  for (const char* text : {"3.4.42", "3.5.28", "3.6.9", "3.7.0"}) {
+    EXPECT_TRUE(MethodsWithoutLogin(*ParseExactRelease(text)).empty()) << text;
+  }
+}
+
+TEST_F(EtcdReleaseTest, TheReplacedEtcdIsRecordedOrFoundOrStated) {
+  const Release stated{kEtcd36, 2};
+  EXPECT_EQ(ReplacedEtcd(cluster_, NewestRelease(kEtcd36), std::nullopt), std::nullopt);
+  EXPECT_EQ(ReplacedEtcd(cluster_, NewestRelease(kEtcd36), stated), stated) << "as in a restore";
+  EXPECT_EQ(ReplacedEtcd(cluster_, lenient_, stated), lenient_);
+  cluster_.SetReplacedEtcd("3.6.9", *batch_);
+  EXPECT_EQ(ReplacedEtcd(cluster_, lenient_, stated), (Release{kEtcd36, 9}));
 }
 
 TEST_F(EtcdReleaseTest, TheOldPartOfALogHasOldRules) {

@@ -5,6 +5,7 @@ etcdd_library(NAME etcdd_fake_call
 etcdd_test(NAME rpc_test
   SOURCES
     cancelled_read_test.cc
+    client_refusals_test.cc
     client_versions_test.cc
     dispatch_test.cc
     request_readers_test.cc

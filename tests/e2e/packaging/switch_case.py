@@ -14,13 +14,16 @@ FINISH = "etcddutl cluster apply --yes --finish"
 
 
 class SwitchCase(unittest.TestCase):
-    def start_etcd(self, setup_name):
-        """Brings up the machines, and starts the clients."""
+    def start_machines(self, setup_name):
         self.bed = switch_bed.Bed("etcdd-test-" + uuid.uuid4().hex[:8], SETUPS[setup_name])
         self.addCleanup(self.bed.down)
         self.bed.up()
         for m in self.bed.machines:
             evidence.note(lambda m=m: f"{m.name}:\n{m.journal()}")
+
+    def start_etcd(self, setup_name):
+        """Brings up the machines, and starts the clients."""
+        self.start_machines(setup_name)
         self.clients = self.enterContext(switch_clients.Clients(self.bed))
 
     def adopt(self):
@@ -41,6 +44,11 @@ class SwitchCase(unittest.TestCase):
         command = self.bed.desk.start(text)
         self.assertEqual(command.wait(), 0, f"{text}\n{command.output}")
         evidence.note(f"{text}\n{command.output}")
+
+    def refused(self, text, cause):
+        command = self.bed.desk.start(text)
+        self.assertNotEqual(command.wait(), 0, f"{text}\n{command.output}")
+        self.assertIn(cause, command.output)
 
     def assert_all_run(self, server):
         """The other server neither runs nor tries to."""

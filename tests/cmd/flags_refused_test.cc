@@ -71,6 +71,9 @@ const std::vector<Refusal>& Refusals() {
        "invalid boolean value \"x\" for -experimental-memory-mlock: parse error"},
       {{"--experimental-initial-corrupt-check=x"}, {}, 2,
        "invalid boolean value \"x\" for -experimental-initial-corrupt-check: parse error"},
+      {{"--replaced-etcd-release=3.5"}, {}, 1,
+       "--replaced-etcd-release must be a release of etcd 3.4 or later, such as 3.5.16 (set to "
+       "\"3.5\")"},
       {{}, {"ETCD_EXPERIMENTAL_MAX_LEARNERS=x"}, 1,
        "invalid value \"x\" for ETCD_EXPERIMENTAL_MAX_LEARNERS: parse error"},
       {{"--listen-client-urls=127.0.0.1:2379"}, {}, 2,

@@ -125,6 +125,7 @@ etcdd_test(NAME sim_scenarios_test
     membership_scenarios_test.cc
     memory_scenarios_test.cc
     repair_scenarios_test.cc
+    replaced_etcd_scenarios_test.cc
     request_scenarios_test.cc
     restart_scenarios_test.cc
     retry_scenarios_test.cc

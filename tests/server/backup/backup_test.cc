@@ -282,14 +282,16 @@ TEST(Progress, TheTimeLeftFollowsTheShareThatIsDone) {
   EXPECT_EQ(TimeLeft(absl::Seconds(10), 110, 100), "about 0s");
 }
 
-// etcd carries the record along from a backup of etcdd.
-TEST_F(BackupTest, AFinishedMigrationDoesNotComeFromEtcdsFiles) {
+// etcd carries the records along from a backup of etcdd.
+TEST_F(BackupTest, AnEarlierMigrationDoesNotComeFromEtcdsFiles) {
   const auto batch = origin_->NewBatch();
   batch->Put(Bucket::kCluster, "clusterVersion", "3.6.0");
   batch->Put(Bucket::kCluster, membership::kMigrationFinishedKey, "true");
+  batch->Put(Bucket::kCluster, membership::kReplacedEtcdKey, "3.6.4");
   ASSERT_TRUE(origin_->Write(*batch).ok());
   const auto has_it = [](const mvcc::Backend& backend) {
-    return backend.Get(Bucket::kCluster, membership::kMigrationFinishedKey).ok();
+    return backend.Get(Bucket::kCluster, membership::kMigrationFinishedKey).ok() ||
+           backend.Get(Bucket::kCluster, membership::kReplacedEtcdKey).ok();
   };
   const DataDir dir("/etcd");
   MakeEtcdDir(dir);

@@ -10,6 +10,7 @@
 #include "gtest/gtest.h"
 #include "proto/membership.pb.h"
 #include "server/base/api_error.h"
+#include "server/membership/replaced_etcd.h"
 #include "tests/server/member/part_fixture.h"
 
 namespace etcdd::server {
@@ -207,6 +208,21 @@ TEST_F(MembersTest, ItSaysOnceInTheLogThatEtcdIsThere) {
   cluster_.SetMetEtcd(*batch_);
   core_.Take().done(absl::OkStatus(), {});
   members_.NoteEtcd(/*beside_etcd=*/true);
+  EXPECT_TRUE(core_.proposals.empty());
+}
+
+TEST_F(MembersTest, ItNamesTheReplacedEtcdUntilThatIsRecorded) {
+  const membership::Release release{membership::kEtcd35, 16};
+  Members members({&strand_, &clock_, &cluster_, &network_, &metrics_, &core_},
+                  {.name = "m1", .client_urls = {}, .joined_release = release});
+  members.Publish([] {});
+  EXPECT_EQ(membership::ReplacedEtcdIn(core_.proposals.at(0).body), release);
+  core_.Take().done(absl::OkStatus(), {});
+  members.NoteEtcd(/*beside_etcd=*/true);  // as after a snapshot from etcd
+  EXPECT_EQ(membership::ReplacedEtcdIn(core_.proposals.at(0).body), release);
+  cluster_.SetReplacedEtcd("3.5.16", *batch_);
+  core_.Take().done(absl::OkStatus(), {});
+  members.NoteEtcd(/*beside_etcd=*/true);
   EXPECT_TRUE(core_.proposals.empty());
 }
 

@@ -140,9 +140,9 @@ struct Config {
   std::string wal_dir;  // empty: inside data_dir
   uint64_t snapshot_count_entries = 10000;
   uint64_t snapshot_catchup_entries = 0;  // 0: not given; the log stays by its size (ADR 0009)
-  uint64_t snapshot_files_max = 5;  // 0: keep all
-  uint64_t wal_files_max = 5;       // 0: keep all
-  uint64_t heartbeat_interval_ms = 100;  // one raft tick
+  uint64_t snapshot_files_max = 5;        // 0: keep all
+  uint64_t wal_files_max = 5;             // 0: keep all
+  uint64_t heartbeat_interval_ms = 100;   // one raft tick
   uint64_t election_timeout_ms = 1000;
   bool initial_election_tick_advance = true;
   bool pre_vote = true;
@@ -189,7 +189,7 @@ struct Config {
   TlsSettings client_tls;
   TlsSettings peer_tls;
   uint64_t self_signed_cert_validity_years = 1;
-  std::vector<std::string> cipher_suites;   // IANA names; empty: the library's choice
+  std::vector<std::string> cipher_suites;  // IANA names; empty: the library's choice
   std::string tls_min_version = "TLS1.2";
   std::string tls_max_version;  // empty: the library's
 
@@ -202,7 +202,7 @@ struct Config {
   // --- what clients get over HTTP/1.1
   bool console = false;
   bool console_allows_changes = false;
-  bool grpc_gateway = true;  // the JSON gateway, /v3/
+  bool grpc_gateway = true;                         // the JSON gateway, /v3/
   std::vector<std::string> cors_origins = {"*"};    // "*", or none: all
   std::vector<std::string> host_whitelist = {"*"};  // likewise, on plain text URLs
   bool debug_pages = false;                         // /debug/
@@ -213,7 +213,7 @@ struct Config {
   uint64_t request_bytes_max = 1572864;
   uint32_t concurrent_streams_max = UINT32_MAX;  // per connection
   absl::Duration grpc_keepalive_min_time = absl::Seconds(5);
-  absl::Duration grpc_keepalive_interval = absl::Hours(2);   // 0: off
+  absl::Duration grpc_keepalive_interval = absl::Hours(2);    // 0: off
   absl::Duration grpc_keepalive_timeout = absl::Seconds(20);  // 0: off
 
   // --- the cluster
@@ -230,8 +230,8 @@ struct Config {
 
   // --- history
   CompactionMode auto_compaction_mode = CompactionMode::kPeriodic;
-  absl::Duration auto_compaction_period;   // periodic mode; 0: off
-  int64_t auto_compaction_revisions = 0;   // revision mode: how many to keep; 0: off
+  absl::Duration auto_compaction_period;  // periodic mode; 0: off
+  int64_t auto_compaction_revisions = 0;  // revision mode: how many to keep; 0: off
   // Above 0: history is also compacted when it fills the quota, but so much of it stays.
   absl::Duration auto_compaction_retention_min;
   int64_t compaction_batch_revisions = 1000;
@@ -240,7 +240,7 @@ struct Config {
   absl::Duration watch_progress_notify_interval = absl::Minutes(10);  // plus up to 10 % of jitter
 
   // --- comparing members' data (server/upkeep/corruption_checker.h)
-  absl::Duration corrupt_check_interval;  // 0: off
+  absl::Duration corrupt_check_interval;                          // 0: off
   absl::Duration compact_hash_check_interval = absl::Minutes(1);  // with the gate CompactHashCheck
 
   // --- observation
@@ -248,7 +248,7 @@ struct Config {
   base::LogFormat log_format = base::LogFormat::kJson;
   std::vector<std::string> log_outputs = {"default"};  // as base::SetLogOutputs takes them
   std::optional<base::LogRotation> log_rotation;       // with one file as the output
-  bool metrics_extensive = false;  // with how long requests of each method take
+  bool metrics_extensive = false;                      // with how long requests of each method take
   absl::Duration warning_apply_duration = absl::Milliseconds(100);
   absl::Duration warning_unary_request_duration = absl::Milliseconds(300);
   TracingConfig tracing;

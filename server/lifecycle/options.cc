@@ -41,8 +41,8 @@ EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory
   options.compaction_pause = config.compaction_sleep_interval;
   options.store.compaction_step_revisions_max =
       static_cast<uint32_t>(std::min<int64_t>(config.compaction_batch_revisions, UINT32_MAX));
-  options.store.compaction_step_scan_max = std::max(options.store.compaction_step_scan_max,
-                                                    options.store.compaction_step_revisions_max);
+  options.store.compaction_step_scan_max =
+      std::max(options.store.compaction_step_scan_max, options.store.compaction_step_revisions_max);
   if (config.features.compact_hash_check) options.store.whole_hash_bytes_max = UINT64_MAX;
   options.watch_progress_interval = config.watch_progress_notify_interval;
   options.warning_apply_duration = config.warning_apply_duration;

@@ -87,7 +87,9 @@ const std::vector<Meaning>& Meanings() {
       {{"--allow-replaced-etcd-clients=false"}, {}, FIELD(allow_replaced_etcd_clients), "false"},
       {{}, {"ETCD_REPLACED_ETCD_RELEASE=3.5.9"}, FIELD(replaced_etcd_release), "3.5.9"},
       {{"--experimental-join-etcd-cluster", "--initial-cluster-state=existing"},
-       {}, FIELD(join_etcd_cluster), "true"},
+       {},
+       FIELD(join_etcd_cluster),
+       "true"},
       {{"--max-txn-ops=0x10"}, {}, FIELD(txn_ops_max), "16"},
       {{"--max-txn-ops=1_000"}, {}, FIELD(txn_ops_max), "1000"},
       {{"--max-txn-ops=010"}, {}, FIELD(txn_ops_max), "8"},
@@ -109,9 +111,13 @@ const std::vector<Meaning>& Meanings() {
       {{"--name=a", "--data-dir=d"}, {}, FIELD(data_dir), "d"},
       {{}, {}, FIELD(initial_cluster), "default=http://localhost:2380"},
       {{"--name=a"}, {}, FIELD(initial_cluster), "a=http://localhost:2380"},
-      {{"--initial-advertise-peer-urls=http://h:1,http://g:1"}, {}, FIELD(initial_cluster),
+      {{"--initial-advertise-peer-urls=http://h:1,http://g:1"},
+       {},
+       FIELD(initial_cluster),
        "default=http://g:1,http://h:1"},
-      {{"--initial-cluster= default=http://h:1, default=http://g:1"}, {}, FIELD(initial_cluster),
+      {{"--initial-cluster= default=http://h:1, default=http://g:1"},
+       {},
+       FIELD(initial_cluster),
        "default=http://g:1,http://h:1"},
       {{}, {}, FIELD(listen_client_urls), "http://localhost:2379"},
       {{}, {}, FIELD(listen_metrics_urls), ""},
@@ -124,76 +130,112 @@ const std::vector<Meaning>& Meanings() {
       {{}, {}, FIELD(compaction_sleep_interval), "0s"},
       {{"--compaction-sleep-interval=1s"}, {}, FIELD(compaction_sleep_interval), "1s"},
       {{}, {}, FIELD(watch_progress_notify_interval), "10m0s"},
-      {{"--watch-progress-notify-interval=5ms"}, {}, FIELD(watch_progress_notify_interval),
+      {{"--watch-progress-notify-interval=5ms"},
+       {},
+       FIELD(watch_progress_notify_interval),
        "100ms"},
       {{"--warning-unary-request-duration=0"}, {}, FIELD(warning_unary_request_duration), "300ms"},
       {{"--grpc-keepalive-interval=0"}, {}, FIELD(grpc_keepalive_interval), "0s"},
       {{"--grpc-keepalive-min-time=1m2.5s"}, {}, FIELD(grpc_keepalive_min_time), "1m2.5s"},
-      {{"--warning-apply-duration=10\xC2\xB5s"}, {}, FIELD(warning_apply_duration),
-       "10\xC2\xB5s"},
+      {{"--warning-apply-duration=10\xC2\xB5s"}, {}, FIELD(warning_apply_duration), "10\xC2\xB5s"},
       {{}, {}, FIELD(concurrent_streams_max), "4294967295"},
       {{}, {}, FIELD(ElectionTicks()), "10"},
 
       {{"--name="}, {}, FIELD(initial_cluster), "default=http://localhost:2380"},
 
       // Lists of URLs.
-      {{"--listen-peer-urls=http://127.0.0.1:1", "--listen-peer-urls="}, {},
-       FIELD(listen_peer_urls), "http://127.0.0.1:1"},
-      {{"--listen-client-urls=", "--advertise-client-urls="}, {}, FIELD(listen_client_urls),
+      {{"--listen-peer-urls=http://127.0.0.1:1", "--listen-peer-urls="},
+       {},
+       FIELD(listen_peer_urls),
+       "http://127.0.0.1:1"},
+      {{"--listen-client-urls=", "--advertise-client-urls="},
+       {},
+       FIELD(listen_client_urls),
        "http://localhost:2379"},
       {{"--listen-client-urls=http://127.0.0.1:2, http://0.0.0.0:1,http://127.0.0.1:2",
         "--advertise-client-urls=https://example.com:443"},
-       {}, FIELD(listen_client_urls), "http://0.0.0.0:1,http://127.0.0.1:2"},
+       {},
+       FIELD(listen_client_urls),
+       "http://0.0.0.0:1,http://127.0.0.1:2"},
       {{"--listen-client-urls=http://[::1]:2379,unix:///run/etcdd.sock",
         "--advertise-client-urls=http://h:1"},
-       {}, FIELD(listen_client_urls), "http://[::1]:2379,unix:///run/etcdd.sock"},
+       {},
+       FIELD(listen_client_urls),
+       "http://[::1]:2379,unix:///run/etcdd.sock"},
       {{"--listen-client-urls=unix:/run/etcdd.sock", "--advertise-client-urls=http://h:1"},
-       {}, FIELD(listen_client_urls), "unix:///run/etcdd.sock"},
+       {},
+       FIELD(listen_client_urls),
+       "unix:///run/etcdd.sock"},
 
       // Compaction.
       {{}, {}, FIELD(auto_compaction_period), "0s"},
       {{"--auto-compaction-retention=2"}, {}, FIELD(auto_compaction_period), "2h0m0s"},
       {{"--auto-compaction-retention=30m"}, {}, FIELD(auto_compaction_period), "30m0s"},
-      {{"--auto-compaction-mode=revision", "--auto-compaction-retention=1000"}, {},
-       FIELD(auto_compaction_revisions), "1000"},
-      {{"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"}, {},
-       FIELD(auto_compaction_revisions), "3600000000000"},
+      {{"--auto-compaction-mode=revision", "--auto-compaction-retention=1000"},
+       {},
+       FIELD(auto_compaction_revisions),
+       "1000"},
+      {{"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"},
+       {},
+       FIELD(auto_compaction_revisions),
+       "3600000000000"},
       {{}, {}, FIELD(auto_compaction_retention_min), "0s"},
       {{"--auto-compaction-min-retention=5m"}, {}, FIELD(auto_compaction_retention_min), "5m0s"},
       {{"--auto-compaction-retention="}, {}, FIELD(auto_compaction_period), "0s"},
 
       // Names that flags had up to 3.6.
       {{"--experimental-max-learners=3"}, {}, FIELD(learners_max), "3"},
-      {{"--experimental-max-learners", "3", "-experimental-max-learners=4"}, {},
-       FIELD(learners_max), "4"},
+      {{"--experimental-max-learners", "3", "-experimental-max-learners=4"},
+       {},
+       FIELD(learners_max),
+       "4"},
       {{"--experimental-max-learners=3", "--max-learners=5"}, {}, FIELD(learners_max), "5"},
       {{"--max-learners=5", "--experimental-max-learners=3"}, {}, FIELD(learners_max), "5"},
       {{}, {"ETCD_EXPERIMENTAL_MAX_LEARNERS=3"}, FIELD(learners_max), "3"},
       {{}, {"ETCD_EXPERIMENTAL_MAX_LEARNERS="}, FIELD(learners_max), "1"},
       {{"--experimental-memory-mlock", "--name=a"}, {}, FIELD(memory_lock), "true"},
-      {{"--experimental-initial-corrupt-check", "--name=a"}, {},
-       FIELD(features.initial_corrupt_check), "true"},
+      {{"--experimental-initial-corrupt-check", "--name=a"},
+       {},
+       FIELD(features.initial_corrupt_check),
+       "true"},
       {{"--experimental-initial-corrupt-check=true", "--experimental-initial-corrupt-check=false"},
-       {}, FIELD(features.initial_corrupt_check), "false"},
+       {},
+       FIELD(features.initial_corrupt_check),
+       "false"},
       {{"--experimental-compact-hash-check-enabled=true", "--feature-gates=LeaseCheckpoint=true"},
-       {}, FIELD(features.compact_hash_check), "true"},
+       {},
+       FIELD(features.compact_hash_check),
+       "true"},
       {{"--experimental-enable-v2v3", "prefix", "--name=a"}, {}, FIELD(name), "a"},
-      {{"--enable-v2=0", "--proxy", "off", "--proxy-dial-timeout", "9", "--discovery=",
-        "--discovery-proxy=", "--name=a"}, {}, FIELD(name), "a"},
+      {{"--enable-v2=0", "--proxy", "off", "--proxy-dial-timeout", "9",
+        "--discovery=", "--discovery-proxy=", "--name=a"},
+       {},
+       FIELD(name),
+       "a"},
       {{"--name=a"}, {"ETCD_ENABLE_V2=true", "ETCD_DISCOVERY=http://d"}, FIELD(name), "a"},
 
       // Gates.
       {{}, {}, FIELD(features.fast_lease_keep_alive), "true"},
-      {{"--feature-gates=FastLeaseKeepAlive=false"}, {}, FIELD(features.fast_lease_keep_alive),
+      {{"--feature-gates=FastLeaseKeepAlive=false"},
+       {},
+       FIELD(features.fast_lease_keep_alive),
        "false"},
-      {{"--feature-gates=AllBeta=false,FastLeaseKeepAlive=true"}, {},
-       FIELD(features.fast_lease_keep_alive), "true"},
-      {{"--feature-gates=AllBeta=false"}, {}, FIELD(features.txn_mode_write_with_shared_buffer),
+      {{"--feature-gates=AllBeta=false,FastLeaseKeepAlive=true"},
+       {},
+       FIELD(features.fast_lease_keep_alive),
+       "true"},
+      {{"--feature-gates=AllBeta=false"},
+       {},
+       FIELD(features.txn_mode_write_with_shared_buffer),
        "false"},
-      {{"--feature-gates=LeaseCheckpoint=true, LeaseCheckpointPersist=true"}, {},
-       FIELD(features.lease_checkpoint_persist), "true"},
+      {{"--feature-gates=LeaseCheckpoint=true, LeaseCheckpointPersist=true"},
+       {},
+       FIELD(features.lease_checkpoint_persist),
+       "true"},
 
-      {{"--feature-gates=SetMemberLocalAddr=true"}, {}, FIELD(features.set_member_local_addr),
+      {{"--feature-gates=SetMemberLocalAddr=true"},
+       {},
+       FIELD(features.set_member_local_addr),
        "true"},
       {{"--feature-gates=WriteWindow=false"}, {}, FIELD(features.write_window), "false"},
       {{"--feature-gates=CompactHashCheck=true"}, {}, FIELD(features.compact_hash_check), "true"},
@@ -221,11 +263,15 @@ const std::vector<Meaning>& Meanings() {
       {{"--log-level=dpanic"}, {}, FIELD(log_level == base::LogLevel::kPanic), "true"},
       {{"--log-format="}, {}, FIELD(log_format == base::LogFormat::kJson), "true"},
       {{"--log-outputs=a.log, stdout"}, {}, FIELD(log_outputs.at(1)), "stdout"},
-      {{"--log-outputs=a.log", "--enable-log-rotation"}, {}, FIELD(log_rotation->file_bytes_max),
+      {{"--log-outputs=a.log", "--enable-log-rotation"},
+       {},
+       FIELD(log_rotation->file_bytes_max),
        "104857600"},
       {{"--log-outputs=a.log", "--enable-log-rotation",
         "--log-rotation-config-json={\"maxSize\": 2, \"maxbackups\": 3, \"compress\": null}"},
-       {}, FIELD(log_rotation->file_bytes_max), "2097152"},
+       {},
+       FIELD(log_rotation->file_bytes_max),
+       "2097152"},
       {{"--log-rotation-config-json=nonsense"}, {}, FIELD(log_rotation.has_value()), "false"},
 
       // Authentication.
@@ -235,22 +281,26 @@ const std::vector<Meaning>& Meanings() {
       {{}, {"ETCD_BCRYPT_COST=12"}, FIELD(bcrypt_cost), "12"},
 
       // Defaults may be given in other words.
-      {{"--cors=", "--host-whitelist=*", "--enable-pprof=false",
-        "--corrupt-check-time=0", "--downgrade-check-time=5000ms", "--max-learners=1",
-        "--tls-min-version=TLS1.2", "--name=a"},
-       {}, FIELD(name), "a"},
-      {{"--cors=http://b:80,https://a:1", "--name=a"}, {},
-       FIELD(cors_origins.size()), "2"},
+      {{"--cors=", "--host-whitelist=*", "--enable-pprof=false", "--corrupt-check-time=0",
+        "--downgrade-check-time=5000ms", "--max-learners=1", "--tls-min-version=TLS1.2",
+        "--name=a"},
+       {},
+       FIELD(name),
+       "a"},
+      {{"--cors=http://b:80,https://a:1", "--name=a"}, {}, FIELD(cors_origins.size()), "2"},
       {{"--host-whitelist=a, b"}, {}, FIELD(host_whitelist.back()), "b"},
       {{"--enable-grpc-gateway=false"}, {}, FIELD(grpc_gateway), "false"},
       // Flags without effect take any value.
       {{"--backend-batch-interval=1s", "--backend-batch-limit=5",
         "--backend-bbolt-freelist-type=array", "--bootstrap-defrag-threshold-megabytes=10",
         "--name=a"},
-       {}, FIELD(name), "a"},
-      {{"--log-outputs=stderr", "--logger=zap", "--log-format=json", "--metrics=basic",
-        "--name=a"},
-       {}, FIELD(name), "a"},
+       {},
+       FIELD(name),
+       "a"},
+      {{"--log-outputs=stderr", "--logger=zap", "--log-format=json", "--metrics=basic", "--name=a"},
+       {},
+       FIELD(name),
+       "a"},
   };
   return *cases;
 }
@@ -352,23 +402,22 @@ TEST(Flags, UnknownVariablesAreLoggedAndIgnored) {
       Parse({"--name=a", "--data-dir=d"},
             {"ETCD_VERIFY=all", "PATH=/bin", "ETCD_VERSION=3.7.1", "ETCD_MAX_WALS=3", "ETCDX=1"});
   ASSERT_TRUE(parsed.run);
-  EXPECT_THAT(
-      NoticeLines(parsed),
-      testing::ElementsAre(
-          "warn unrecognized environment variable environment-variable=ETCD_VERIFY",
-          "warn unrecognized environment variable environment-variable=ETCD_VERSION",
-          testing::HasSubstr("info Running: ")));
+  EXPECT_THAT(NoticeLines(parsed),
+              testing::ElementsAre(
+                  "warn unrecognized environment variable environment-variable=ETCD_VERIFY",
+                  "warn unrecognized environment variable environment-variable=ETCD_VERSION",
+                  testing::HasSubstr("info Running: ")));
 }
 
 TEST(Flags, AFlagAndItsVariableTogetherAreFatal) {
   const ParsedFlags parsed = Parse({"--name=a"}, {"ETCD_NAME=a"});
   EXPECT_FALSE(parsed.run);
   EXPECT_EQ(parsed.exit_code, 1);
-  EXPECT_THAT(NoticeLines(parsed),
-              testing::ElementsAre(
-                  "fatal conflicting environment variable is shadowed by corresponding "
-                  "command-line flag (either unset environment variable or disable flag)) "
-                  "environment-variable=ETCD_NAME"));
+  EXPECT_THAT(
+      NoticeLines(parsed),
+      testing::ElementsAre("fatal conflicting environment variable is shadowed by corresponding "
+                           "command-line flag (either unset environment variable or disable flag)) "
+                           "environment-variable=ETCD_NAME"));
 }
 
 TEST(Flags, ARefusalIsLoggedBehindTheArguments) {
@@ -450,9 +499,8 @@ TEST(Flags, DiscoveryFlagsFillTheirPartOfTheConfig) {
   EXPECT_EQ(discovery.password, "p:q");
   EXPECT_EQ(discovery.srv_name, "x");
 
-  config = MakeConfig(ValuesOf({{"discovery-srv", "example.com"},
-                                {"discovery-user", "u:v"},
-                                {"discovery-password", "p"}}));
+  config = MakeConfig(ValuesOf(
+      {{"discovery-srv", "example.com"}, {"discovery-user", "u:v"}, {"discovery-password", "p"}}));
   ASSERT_TRUE(config.ok()) << config.status();
   EXPECT_EQ(config->discovery.srv_domain, "example.com");
   EXPECT_TRUE(config->discovery.UsesDns());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -16,6 +17,7 @@
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/status_macros.h"
 #include "server/config/url.h"
+#include "server/membership/etcd_release.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -148,6 +150,16 @@ absl::StatusOr<Variables> OwnSettings(const FoundMember& member, AdoptedSettings
   return variables;
 }
 
+// After a full stop no member can tell it. The newest patch allows the least without a login.
+std::string NewestEtcdRelease(const std::vector<FoundMember>& found) {
+  std::optional<membership::Release> newest;
+  for (const FoundMember& member : found) {
+    if (!member.server.is_etcdd)
+      newest = std::max(newest, membership::ParseExactRelease(member.server.release));
+  }
+  return newest.has_value() ? membership::ReleaseText(*newest) : "";
+}
+
 }  // namespace
 
 absl::StatusOr<AdoptedSettings> AdoptSettings(const std::vector<FoundMember>& found,
@@ -162,6 +174,7 @@ absl::StatusOr<AdoptedSettings> AdoptSettings(const std::vector<FoundMember>& fo
     if (ValueOr(installed, kState) == "auto" && installed.contains(kToken))
       token = installed.at(kToken);
   }
+  const std::string replaced = NewestEtcdRelease(found);
   AdoptedSettings adopted;
   for (const FoundMember& member : found) {
     const auto adopt = [&]() -> absl::StatusOr<init::MemberSettings> {
@@ -171,6 +184,7 @@ absl::StatusOr<AdoptedSettings> AdoptSettings(const std::vector<FoundMember>& fo
       variables[init::kInitialCluster] = absl::StrJoin(list, ",");
       variables[kState] = "auto";
       variables[kToken] = token;
+      if (!replaced.empty()) variables["ETCD_REPLACED_ETCD_RELEASE"] = replaced;
       return init::ParseMemberSettings(init::VariablesText(variables));
     };
     absl::StatusOr<init::MemberSettings> settings = adopt();

@@ -1,6 +1,7 @@
 // `cluster apply`: reads, takes the planner's next step, and reads again.
 
 #include <algorithm>
+#include <cstdio>
 #include <map>
 #include <memory>
 #include <optional>
@@ -26,6 +27,7 @@
 #include "cmd/etcddutl/init/layout.h"
 #include "cmd/etcddutl/init/record.h"
 #include "cmd/etcddutl/init/settings.h"
+#include "cmd/etcddutl/migrate/migration_plan.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/clock.h"
 #include "server/base/status_macros.h"
@@ -137,6 +139,14 @@ class Applier {
                            ". If it is an older copy, it undoes a later change"));
     }
     const std::vector<Step> plan = Plan(reading.facts, allows_);
+    if (allows_.goal != Goal::kEtcd && approved_.empty()) {
+      std::set<std::string> releases;
+      for (const Host& host : reading.hosts) {
+        if (!host.etcd_release.empty()) releases.insert(host.etcd_release);
+      }
+      std::fputs(DifferencesText(releases).c_str(), stdout);
+      std::fflush(stdout);
+    }
     std::vector<std::string> texts;
     for (const Step& step : plan) {
       approved_.insert(KeyOf(step));

@@ -217,7 +217,7 @@ absl::Status InspectData(LookAtMachine look, FoundServer& found) {
 
 std::string FoundServer::Hash() const {
   return init::HashOfText(is_etcdd ? init::PlainSettingsText(etcdd_settings)
-                                   : init::VariablesText(variables));
+                                   : release + "\n" + init::VariablesText(variables));
 }
 
 absl::StatusOr<FoundServer> Survey(LookAtMachine look) {

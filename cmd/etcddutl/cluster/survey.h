@@ -27,7 +27,7 @@ struct FoundServer {
   bool can_move_data = false;        // to init::kDefaultDataDir, by a rename
   std::set<int> ports;               // on which any program listens
 
-  // It changes with the settings.
+  // It changes with the settings, and with etcd's release.
   std::string Hash() const;
 };
 

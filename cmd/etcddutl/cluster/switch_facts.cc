@@ -49,7 +49,8 @@ absl::Status SurveyAgain(Host& host, absl::Duration timeout) {
   ETCDD_ASSIGN_OR_RETURN(const FoundServer found, Survey(look));
   if (found.Hash() != host.desired.adoption.settings_hash) {
     return absl::FailedPreconditionError(
-        "etcd has other settings than `cluster adopt` has found. Move the directory away, and "
+        "etcd has other settings or another release than `cluster adopt` has found. Move the "
+        "directory away, and "
         "adopt "
         "the cluster again");
   }

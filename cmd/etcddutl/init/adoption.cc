@@ -82,6 +82,7 @@ absl::StatusOr<MemberSettings> SettingsBesideAdopted(const Member& member,
     }
   }
   variables.erase("ETCD_TAKE_OVER_ETCD_DATA");
+  variables.erase("ETCD_REPLACED_ETCD_RELEASE");
   variables["ETCD_NAME"] = member.name;
   variables["ETCD_STANDBY"] = member.is_standby ? "true" : "";
   variables["ETCD_LEADER_PRIORITY"] = member.priority > 0 ? absl::StrCat(member.priority) : "";

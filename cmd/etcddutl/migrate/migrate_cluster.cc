@@ -4,6 +4,7 @@
 
 #include <cstdio>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -144,6 +145,11 @@ absl::Status Run(const MigrationFlags& flags) {
     ETCDD_ASSIGN_OR_RETURN(cluster.disk, LookAtDisk(flags.data_dir, flags.wal_dir));
   }
   Print(cluster);
+  std::set<std::string> releases;
+  for (const MemberFacts& one : cluster.members) {
+    if (one.version.has_value() && !one.version->is_etcdd) releases.insert(one.version->release);
+  }
+  if (!flags.back) std::fputs(DifferencesText(releases).c_str(), stdout);
   if (!flags.run.empty()) {
     ETCDD_ASSIGN_OR_RETURN(cluster, ChangeAll(*ask, cluster, flags));
     Print(cluster);

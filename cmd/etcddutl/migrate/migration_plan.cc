@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/base/log.h"
+#include "server/membership/etcd_differences.h"
 #include "server/membership/etcd_release.h"
 
 namespace etcdd::utl {
@@ -222,6 +224,17 @@ std::optional<NextStep> FindBarrierToEtcd(const ClusterFacts& cluster, const std
                            " cannot join, because the cluster follows the rules of ", "etcd ",
                            membership::ReleaseText(followed),
                            ", as after --finish, a restore or an upgrade of etcd. ", kInstead));
+}
+
+std::string DifferencesText(const std::set<std::string>& releases) {
+  std::string text;
+  for (const std::string& release : releases) {
+    for (const std::string& sentence : membership::DifferencesFromEtcd(release)) {
+      const std::string line = absl::StrCat("Note: ", sentence, "\n");
+      if (!absl::StrContains(text, line)) text += line;
+    }
+  }
+  return text;
 }
 
 int CountVoters(const ClusterFacts& cluster) {

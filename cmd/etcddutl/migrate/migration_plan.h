@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -64,6 +65,9 @@ std::optional<NextStep> FindBarrierToEtcd(const ClusterFacts& cluster, const std
 NextStep PlanNextStep(const ClusterFacts& cluster);
 // On the way from etcdd back to etcd.
 NextStep PlanStepBack(const ClusterFacts& cluster);
+
+// One line for each thing that clients of etcd with these releases would notice after the switch.
+std::string DifferencesText(const std::set<std::string>& releases);
 
 int CountVoters(const ClusterFacts& cluster);
 

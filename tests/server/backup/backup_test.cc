@@ -104,8 +104,7 @@ class BackupTest : public ::testing::Test {
     ASSERT_TRUE(current.ok() && current->exists);
     const auto backend = disks_.Open(current->path);
     ASSERT_TRUE(backend.ok()) << backend.status();
-    const auto started =
-        server::Bootstrap(fs_, Bootstrap(dir.WalDir(), clock_), **backend);
+    const auto started = server::Bootstrap(fs_, Bootstrap(dir.WalDir(), clock_), **backend);
     ASSERT_TRUE(started.ok()) << started.status();
     EXPECT_TRUE(started->restarted);
     EXPECT_EQ(mvcc::HashKvOf(*(*backend)->NewView(), 29)->hash,

@@ -61,8 +61,7 @@ class GatewayTest : public ::testing::Test {
   }
 
   std::shared_ptr<FakeExchange> Begin(std::string path, std::string body,
-                                      net::Http1Headers headers = {},
-                                      std::string method = "POST") {
+                                      net::Http1Headers headers = {}, std::string method = "POST") {
     auto exchange = std::make_shared<FakeExchange>(std::move(method), std::move(path),
                                                    std::move(headers), std::move(body));
     site_->Serve(exchange);
@@ -122,11 +121,13 @@ TEST_F(GatewayTest, PutRangeAndDelete) {
   ExpectAnswer(put, 200, "{" + Header(2) + "}");
   EXPECT_EQ(Field(put, "Grpc-Metadata-Content-Type"), "application/grpc");
   ExpectAnswer(Post("/v3/kv/range", R"({"key":"Zm9v"})"), 200,
-               "{" + Header(2) + R"(,"kvs":[{"key":"Zm9v","create_revision":"2",)"
-               R"("mod_revision":"2","version":"1","value":"YmFy"}],"count":"1"})");
+               "{" + Header(2) +
+                   R"(,"kvs":[{"key":"Zm9v","create_revision":"2",)"
+                   R"("mod_revision":"2","version":"1","value":"YmFy"}],"count":"1"})");
   ExpectAnswer(Post("/v3/kv/deleterange", R"({"key":"Zm9v","prev_kv":true})"), 200,
-               "{" + Header(3) + R"(,"deleted":"1","prev_kvs":[{"key":"Zm9v",)"
-               R"("create_revision":"2","mod_revision":"2","version":"1","value":"YmFy"}]})");
+               "{" + Header(3) +
+                   R"(,"deleted":"1","prev_kvs":[{"key":"Zm9v",)"
+                   R"("create_revision":"2","mod_revision":"2","version":"1","value":"YmFy"}]})");
   ExpectAnswer(Post("/v3/kv/compaction", R"({"revision":"3","physical":true})"), 200,
                "{" + Header(3) + "}");
 }
@@ -137,8 +138,9 @@ TEST_F(GatewayTest, TxnSaysSucceededOnlyWhenItDid) {
       R"("success":[{"request_put":{"key":"YQ==","value":"MQ=="}}],)"
       R"("failure":[{"request_range":{"key":"YQ==","keys_only":true}}]})";
   ExpectAnswer(Post("/v3/kv/txn", txn), 200,
-               "{" + Header(2) + R"(,"succeeded":true,"responses":[{"response_put":{"header":)"
-               R"({"revision":"2"}}}]})");
+               "{" + Header(2) +
+                   R"(,"succeeded":true,"responses":[{"response_put":{"header":)"
+                   R"({"revision":"2"}}}]})");
   EXPECT_TRUE(absl::StartsWith(Post("/v3/kv/txn", txn).body,
                                "{" + Header(2) + R"(,"responses":[{"response_range":)"));
 }
@@ -168,10 +170,10 @@ TEST_F(GatewayTest, ErrorsInEtcdsForm) {
   EXPECT_EQ(Post("/v3/auth/role/add", R"({"name":"r"})").status, 200);
   // One byte too long once it is a message.
   const std::string key((kMessageBytesMax + 1) / 3 * 4, 'A');
-  ExpectAnswer(Post("/v3/kv/put", absl::StrCat(R"({"key":")", key, "\"}")), 429,
-               Error(8, absl::StrCat("grpc: received message larger than max (",
-                                     (kMessageBytesMax + 1) / 3 * 3 + 4, " vs. ", kMessageBytesMax,
-                                     ")")));
+  ExpectAnswer(
+      Post("/v3/kv/put", absl::StrCat(R"({"key":")", key, "\"}")), 429,
+      Error(8, absl::StrCat("grpc: received message larger than max (",
+                            (kMessageBytesMax + 1) / 3 * 3 + 4, " vs. ", kMessageBytesMax, ")")));
 }
 
 TEST_F(GatewayTest, AliasesAndTheRoot) {
@@ -233,10 +235,14 @@ TEST_F(GatewayTest, WatchGoesOnAfterTheEndOfTheBody) {
   ASSERT_TRUE(member_.Delete("foo").ok());
   member_.Run();
   EXPECT_EQ(watch->written,
-            "{\"result\":{" + Header(2) + R"(,"events":[{"kv":{"key":"Zm9v","create_revision":"2",)"
-            R"("mod_revision":"2","version":"1","value":"YmFy"}}]}})" "\n"
-            "{\"result\":{" + Header(3) +
-            R"(,"events":[{"type":"DELETE","kv":{"key":"Zm9v","mod_revision":"3"}}]}})" "\n");
+            "{\"result\":{" + Header(2) +
+                R"(,"events":[{"kv":{"key":"Zm9v","create_revision":"2",)"
+                R"("mod_revision":"2","version":"1","value":"YmFy"}}]}})"
+                "\n"
+                "{\"result\":{" +
+                Header(3) +
+                R"(,"events":[{"type":"DELETE","kv":{"key":"Zm9v","mod_revision":"3"}}]}})"
+                "\n");
   EXPECT_FALSE(watch->ended);
   watch->Cancel();
   member_.Run();
@@ -262,9 +268,9 @@ TEST_F(GatewayTest, MalformedMessagesEndAStream) {
   const auto early = Begin("/v3/watch", "");
   early->Arrive("{\"create_request\":7}");
   ASSERT_EQ(early->answers, 1);
-  ExpectAnswer(early->answer, 400,
-               StreamError(3, 400,
-                           "proto: (line 1:19): invalid value for message field create_request"));
+  ExpectAnswer(
+      early->answer, 400,
+      StreamError(3, 400, "proto: (line 1:19): invalid value for message field create_request"));
   ASSERT_TRUE(member_.LeaseGrant(7, 60).ok());
   const auto late = Begin("/v3/lease/keepalive", "");
   late->Arrive("{\"ID\":7}");
@@ -282,10 +288,10 @@ TEST_F(GatewayTest, MalformedMessagesEndAStream) {
 TEST_F(GatewayTest, HeadersBecomeMetadata) {
   net::Http1Request request;
   request.remote = "192.0.2.1:99";
-  request.headers = {{"Host", "h:1"},           {"Authorization", "Bearer t"},
-                     {"Accept", "*/*"},         {"Grpc-Metadata-HasLeader", "true"},
-                     {"User-Agent", "curl"},    {"Grpc-Metadata-X-Bin", "Zm9v"},
-                     {"X-Other", "dropped"},    {"Grpc-Timeout", "3S"}};
+  request.headers = {{"Host", "h:1"},        {"Authorization", "Bearer t"},
+                     {"Accept", "*/*"},      {"Grpc-Metadata-HasLeader", "true"},
+                     {"User-Agent", "curl"}, {"Grpc-Metadata-X-Bin", "Zm9v"},
+                     {"X-Other", "dropped"}, {"Grpc-Timeout", "3S"}};
   const auto read = ReadGatewayHeaders(request);
   ASSERT_TRUE(read.ok());
   EXPECT_EQ(read->timeout, absl::Seconds(3));
@@ -345,8 +351,8 @@ TEST_F(GatewayTest, OriginsAndHosts) {
 }
 
 TEST(HttpStatusOfTest, EachCode) {
-  const int expected[] = {200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500,
-                          503, 500, 401};
+  const int expected[] = {200, 499, 500, 400, 504, 404, 409, 403, 429,
+                          400, 409, 400, 501, 500, 503, 500, 401};
   for (int code = 0; code < 17; ++code) {
     EXPECT_EQ(HttpStatusOf(static_cast<absl::StatusCode>(code)), expected[code]) << code;
   }
@@ -383,8 +389,8 @@ class GatewayRequestTest : public ::testing::Test {
  protected:
   std::shared_ptr<FakeExchange> Begin(std::string path, std::string body = "",
                                       net::Http1Headers headers = {}) {
-    auto exchange = std::make_shared<FakeExchange>("POST", path, std::move(headers),
-                                                   std::move(body));
+    auto exchange =
+        std::make_shared<FakeExchange>("POST", path, std::move(headers), std::move(body));
     gateway_.Serve(path, exchange);
     return exchange;
   }
@@ -400,7 +406,9 @@ class GatewayRequestTest : public ::testing::Test {
 TEST_F(GatewayRequestTest, CallsAreAnsweredOnce) {
   const auto exchange = Begin("/v3/kv/put", R"({"key":"Zm9v"})");
   EXPECT_EQ(held_.call->method(), "/etcdserverpb.KV/Put");
-  EXPECT_EQ(held_.call->request(), "\n\x03" "foo");
+  EXPECT_EQ(held_.call->request(),
+            "\n\x03"
+            "foo");
   EXPECT_EQ(held_.call->deadline(), absl::InfiniteDuration());
   held_.call->Finish(absl::OkStatus(), "");
   EXPECT_EQ(exchange->answer.body, "{}");

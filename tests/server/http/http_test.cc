@@ -68,8 +68,7 @@ class PagesTest : public ::testing::Test {
     member_.Run();
     return exchange;
   }
-  Http1Response Get(std::string target,
-                    Pages::Audience audience = Pages::Audience::kMonitoring) {
+  Http1Response Get(std::string target, Pages::Audience audience = Pages::Audience::kMonitoring) {
     auto exchange = Send("GET", std::move(target), audience);
     EXPECT_EQ(exchange->answers, 1);
     return exchange->answer;
@@ -121,8 +120,7 @@ TEST_F(PagesTest, NoLeaderMakesHealthFalseButNotASerializableOne) {
   const Pages pages(member_.server.get(), &member_.server->reads(), Pages::Audience::kMonitoring);
   pages.Serve(exchange);
   ASSERT_EQ(exchange->answers, 1);
-  ExpectErrorText(exchange->answer, 503,
-                  "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n");
+  ExpectErrorText(exchange->answer, 503, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n");
   exchange = std::make_shared<FakeExchange>("GET", "/health?serializable=true");
   pages.Serve(exchange);
   ASSERT_EQ(exchange->answers, 1);
@@ -136,9 +134,8 @@ TEST_F(PagesTest, ReadThatFailsIsTheReason) {
   EXPECT_EQ(exchange->answers, 0);  // the read waits for its round
   member_.server->Stop(absl::UnavailableError("etcdserver: server stopped"));
   ASSERT_EQ(exchange->answers, 1);
-  ExpectErrorText(
-      exchange->answer, 503,
-      "{\"health\":\"false\",\"reason\":\"RANGE ERROR:etcdserver: server stopped\"}\n");
+  ExpectErrorText(exchange->answer, 503,
+                  "{\"health\":\"false\",\"reason\":\"RANGE ERROR:etcdserver: server stopped\"}\n");
 }
 
 TEST_F(PagesTest, LivezAndReadyzSayOk) {
@@ -157,8 +154,7 @@ TEST_F(PagesTest, VerboseListsTheChecks) {
   EXPECT_EQ(Get("/readyz?verbose&exclude=data_corruption&exclude=non_learner&exclude=what").body,
             "[+]serializable_read ok\n[+]linearizable_read ok\nok\n");
   // Only a page can leave out checks.
-  EXPECT_EQ(Get("/readyz/non_learner?verbose&exclude=non_learner").body,
-            "[+]non_learner ok\nok\n");
+  EXPECT_EQ(Get("/readyz/non_learner?verbose&exclude=non_learner").body, "[+]non_learner ok\nok\n");
 }
 
 TEST_F(PagesTest, CorruptionMakesReadyzFailAndNoSpaceDoesNot) {
@@ -196,24 +192,24 @@ TEST_F(PagesTest, ChecksAreCounted) {
   Alarm(etcdserverpb::CORRUPT);
   Get("/readyz/data_corruption");
   const std::string page = Get("/metrics").body;
-  EXPECT_TRUE(absl::StrContains(
-      page, "etcd_server_healthcheck{name=\"non_learner\",type=\"readyz\"} 1\n"));
+  EXPECT_TRUE(
+      absl::StrContains(page, "etcd_server_healthcheck{name=\"non_learner\",type=\"readyz\"} 1\n"));
   EXPECT_TRUE(absl::StrContains(page,
                                 "etcd_server_healthchecks_total{name=\"non_learner\","
                                 "status=\"success\",type=\"readyz\"} 2\n"));
   EXPECT_TRUE(absl::StrContains(
       page, "etcd_server_healthcheck{name=\"data_corruption\",type=\"readyz\"} 0\n"));
   EXPECT_TRUE(absl::StrContains(
-      page, "etcd_debugging_server_alarms{alarm_type=\"CORRUPT\",server_id=\"8e9e05c52164694d\"} "
-            "1\n"));
+      page,
+      "etcd_debugging_server_alarms{alarm_type=\"CORRUPT\",server_id=\"8e9e05c52164694d\"} "
+      "1\n"));
 }
 
 TEST_F(PagesTest, VersionIsForClientsAndSaysWhatIsNotKnownYet) {
   const Http1Response response = Get("/version", Pages::Audience::kClients);
   EXPECT_EQ(response.status, 200);
   EXPECT_EQ(response.content_type, "application/json");
-  EXPECT_EQ(response.body,
-            R"({"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"})");
+  EXPECT_EQ(response.body, R"({"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"})");
   EXPECT_EQ(Get("/version").status, 404);
   MemberFixture fresh;
   ASSERT_TRUE(fresh.Start(/*wait_until_ready=*/false).ok());
@@ -277,8 +273,9 @@ TEST_F(PagesTest, MetricsPageIsWellFormed) {
   }
   testing::TempDir dir;
   std::ofstream(dir.Path("page")) << Get("/metrics").body;
-  std::system(absl::StrCat(tool, " check metrics <", dir.Path("page"), " >", dir.Path("out"),
-                           " 2>&1").c_str());
+  std::system(
+      absl::StrCat(tool, " check metrics <", dir.Path("page"), " >", dir.Path("out"), " 2>&1")
+          .c_str());
   std::ifstream remarks(dir.Path("out"));
   for (std::string line; std::getline(remarks, line);) {
     EXPECT_TRUE(absl::EndsWith(line, "non-counter metrics should not have \"_total\" suffix") ||

@@ -198,6 +198,15 @@ class LostLoginTest(ProxyTest):
         self.as_root("UserChangePassword", name="app", password="new")
         self.assert_ends(streams, (UNAVAILABLE, INVALID_TOKEN[1]))
 
+    def test_the_go_client_keeps_its_stream_after_a_refusal(self):
+        self.start()
+        self.as_root("UserChangePassword", name="app", password="new")
+        for road in "gRPC", "proxy":
+            stream = self.opened(*self.roads[road], metadata=GO_CLIENT)
+            for _ in range(2):
+                self.assertIn(INVALID_TOKEN[1], stream.read()["cancel_reason"], road)
+                stream.stream.send(WATCH)
+
     def test_watches_outlive_their_token(self):
         self.start("--auth-token-ttl=2")
         streams = self.running("Watch")

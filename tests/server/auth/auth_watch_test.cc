@@ -77,12 +77,6 @@ TEST_F(AuthWatchTest, AStreamWithoutALoginEndsAfterItsRefusal) {  // WATCH-006
   ExpectRefused(Last(unknown, 1),
                 "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token");
   ExpectEnded(unknown, 1, ErrorId::kInvalidAuthToken);
-
-  junk.metadata["client-api-version"] = "3.7.5";
-  const auto of_go_client = Open("Watch/Watch", junk);
-  Create(of_go_client, "a");
-  EXPECT_TRUE(Last(of_go_client, 1).canceled());
-  EXPECT_FALSE(of_go_client->status.has_value());
 }
 
 TEST_F(AuthWatchTest, OneKeyDoesNotOpenAllThatFollow) {  // WATCH-007

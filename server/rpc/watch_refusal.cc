@@ -64,7 +64,7 @@ bool EndsEmptyStream(const CallContext& client, const absl::Status& refusal, boo
 }
 
 absl::Status EndOfWatches(const CallContext& client, const absl::Status& error) {
-  const bool resumes = IsAccessError(error) && IsGoClientOrProxy(client) && !IsProxy(client);
+  const bool resumes = IsAccessError(error) && client.is_grpc() && !IsProxy(client);
   return resumes ? absl::UnavailableError(error.message()) : error;
 }
 

@@ -27,8 +27,8 @@ bool IsAccessError(const absl::Status& status);
 // It must if no later creation can succeed. `is_half_closed`: the client sends no more.
 bool EndsEmptyStream(const CallContext& client, const absl::Status& refusal, bool is_half_closed);
 
-// Returns the status that ends a client's stream of watches because of `error`. For etcd's Go
-// client an access error becomes Unavailable, after which it logs in again and resumes its watches.
+// Returns the status that ends a client's stream of watches because of `error`. Over gRPC an
+// access error becomes Unavailable. Only after that code do etcd's Go client and jetcd resume.
 absl::Status EndOfWatches(const CallContext& client, const absl::Status& error);
 
 }  // namespace etcdd::rpc

@@ -480,7 +480,7 @@ absl::StatusOr<std::optional<Release>> FindRunningRelease(
   return absl::FailedPreconditionError(absl::StrCat(
       Describe(running.front().member), " still runs etcd ", running.front().version->release,
       ", which has no rolling migration: first upgrade it to 3.5, or plan an offline migration "
-      "(docs/migration.md)"));
+      "(docs/reference/migration-rules.md)"));
 }
 
 std::optional<bool> AskDowngrade(const std::vector<Member>& members, Timeouts timeouts,

@@ -33,6 +33,7 @@ class Grpc:
     """A stream. Like those below, it reads a response, or the code and text of its end."""
 
     def __init__(self, address, method, token, metadata=()):
+        self.method = method
         self.client = api.Client(address)
         self.close = self.client.close
         metadata = [*metadata, *([("token", token)] if token else [])]
@@ -94,6 +95,12 @@ class WebSocket:
         return reply
 
 
+def _end_of(stream, error):
+    """etcd's Go client and jetcd give up their watches after any other code."""
+    is_grpc_watch = isinstance(stream, Grpc) and stream.method == "Watch"
+    return (UNAVAILABLE, error[1]) if is_grpc_watch else error
+
+
 class LostLoginTest(ProxyTest):
     def start(self, *flags, authenticates=True):
         self.m = self.member("--bcrypt-cost=4", *flags).start()
@@ -128,7 +135,7 @@ class LostLoginTest(ProxyTest):
 
     def assert_ends(self, streams, error):
         for name, stream in streams.items():
-            self.assertEqual(stream.read(), error, name)
+            self.assertEqual(stream.read(), _end_of(stream, error), name)
 
     def assert_watching(self, *streams):
         self.as_root("Put", key=b"app/k", value=b"v")
@@ -140,7 +147,8 @@ class LostLoginTest(ProxyTest):
         self.as_root(method, **fields)
         for name, stream in streams.items():
             # An election gives every error the code Unknown (LOCK-007).
-            self.assertEqual(stream.read(), (2, error[1]) if "Observe" in name else error, name)
+            expected = (2, error[1]) if "Observe" in name else _end_of(stream, error)
+            self.assertEqual(stream.read(), expected, name)
 
     def test_a_new_password(self):
         self.start()
@@ -226,7 +234,7 @@ class LostLoginTest(ProxyTest):
         both.stream.send(api.WatchRequest(create_request={"key": b"other"}))
         self.assertNotIn("canceled", both.read())
         self.as_root("UserRevokeRole", name="app", role="app")
-        self.assertEqual(one.read(), DENIED)
+        self.assertEqual(one.read(), _end_of(one, DENIED))
         self.assertIn(DENIED[1], both.read()["cancel_reason"])
         self.as_root("Put", key=b"other")
         self.assertEqual(len(both.read()["events"]), 1)

@@ -17,11 +17,10 @@ import ground
 
 ground.need_packages("openssl", "patroni", "python3-etcd3")
 
-# pylint: disable=wrong-import-position
-import certificates
-import followers
-import mixed_case
-from case import ProcessesTest
+import certificates  # noqa: E402
+import followers  # noqa: E402
+import mixed_case  # noqa: E402
+from case import ProcessesTest  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
 DOWNLOAD = """import debian_archive, pathlib, sys

@@ -28,6 +28,7 @@
 #include "cmd/etcddutl/scratch_dir.h"
 #include "cmd/etcddutl/terminal.h"
 #include "proto/rpc.grpc.pb.h"
+#include "server/base/disk/files.h"
 #include "server/base/file_system.h"
 #include "server/base/status_macros.h"
 

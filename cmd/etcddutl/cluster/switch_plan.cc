@@ -42,7 +42,7 @@ class SwitchPlanner {
     if (!goes_back && std::ranges::all_of(members_, &Machine::HasEtcdd)) return std::nullopt;
     if (const Machine* m = At({Stage::kResuming})) return Resume(*m);
     // A member that is on its way back comes first, whatever the goal: the cluster lacks its vote.
-    if (const MaybeStep step = CompleteReturn()) return step;
+    if (MaybeStep step = CompleteReturn()) return step;
     if (goes_back) return Back();
     return facts_.full_stop_cause.empty() ? OneAtATime() : AllAtOnce();
   }
@@ -92,7 +92,7 @@ class SwitchPlanner {
 
   // Before anything stops, each machine has all that it needs.
   MaybeStep Prepare() const {
-    if (const MaybeStep step = UnlessEtcdRuns()) return step;
+    if (MaybeStep step = UnlessEtcdRuns()) return step;
     for (const Machine* m : members_) {
       if (m->switch_obstacle.empty()) continue;
       return Do(Action::kRefuse, *m, m->name, " (", m->address, "): ", m->switch_obstacle);
@@ -126,11 +126,11 @@ class SwitchPlanner {
              (m.stage == Stage::kStopping && !IsRunning(m));
     });
     if (begun != nullptr) return Switch(*begun);
-    if (const MaybeStep step = UnlessAllAreReached()) return step;
-    if (const MaybeStep step = Prepare()) return step;
+    if (MaybeStep step = UnlessAllAreReached()) return step;
+    if (MaybeStep step = Prepare()) return step;
     if (HasBrokenEtcdd()) return std::nullopt;
-    if (const MaybeStep step = UnlessAllServe()) return step;
-    if (const MaybeStep step = Snapshot()) return step;
+    if (MaybeStep step = UnlessAllServe()) return step;
+    if (MaybeStep step = Snapshot()) return step;
     const Machine* next = At({Stage::kStopping});
     if (next == nullptr) next = At({Stage::kPrepared});
     Step step = Checked(Switch(*next));
@@ -181,9 +181,9 @@ class SwitchPlanner {
       return Prepare().value_or(WithDowntime(step, cause));
     }
     if (!allows_.downtime) return WithDowntime(step, cause + kStopClients);
-    if (const MaybeStep first = Prepare()) return first;
-    if (const MaybeStep first = UnlessAllServe()) return first;
-    if (const MaybeStep first = Snapshot()) return first;
+    if (MaybeStep first = Prepare()) return first;
+    if (MaybeStep first = UnlessAllServe()) return first;
+    if (MaybeStep first = Snapshot()) return first;
     absl::StrAppend(&step.text, kStopClients, kNoWayBack);
     return Checked(WithDowntime(step, cause));
   }

@@ -214,7 +214,11 @@ TEST_F(MembersTest, ItSaysOnceInTheLogThatEtcdIsThere) {
 TEST_F(MembersTest, ItNamesTheReplacedEtcdUntilThatIsRecorded) {
   const membership::Release release{membership::kEtcd35, 16};
   Members members({&strand_, &clock_, &cluster_, &network_, &metrics_, &core_},
-                  {.name = "m1", .client_urls = {}, .joined_release = release});
+                  {.name = "m1",
+                   .client_urls = {},
+                   .tick_interval = absl::Milliseconds(100),
+                   .request_timeout = absl::Seconds(5),
+                   .joined_release = release});
   members.Publish([] {});
   EXPECT_EQ(membership::ReplacedEtcdIn(core_.proposals.at(0).body), release);
   core_.Take().done(absl::OkStatus(), {});

@@ -33,7 +33,7 @@ absl::Status CheckPortsAndFiles(Host& host, const Config& config, ProbeServer* p
   ETCDD_RETURN_IF_ERROR(probes->AwaitListening());
   ETCDD_RETURN_IF_ERROR(NewTokenProvider(config, host.fs(), host.clock(), host.random()).status());
   if (config.audit_log.path.empty()) return absl::OkStatus();
-  const absl::Status usable = CheckAuditLogPlace(host.fs(), config.audit_log.path);
+  absl::Status usable = CheckAuditLogPlace(host.fs(), config.audit_log.path);
   if (usable.ok()) return usable;
   return absl::FailedPreconditionError(
       absl::StrCat("cannot use --audit-log-path: ", usable.message()));

@@ -332,7 +332,7 @@ class FileAccessTest : public ::testing::Test {
   // It belongs to root, and to the group of kDaemon.
   std::string NewKey(const std::string& folder, mode_t mode) {
     std::filesystem::create_directory(dir_.Path(folder));
-    const std::string path = dir_.Path(folder + "/key.pem");
+    std::string path = dir_.Path(folder + "/key.pem");
     std::ofstream(path) << "secret";
     EXPECT_EQ(chown(path.c_str(), 0, kDaemon.group) | chmod(path.c_str(), mode), 0);
     return path;

@@ -43,7 +43,7 @@ class SwitchMachine final : public base::FileSystem, public base::Volumes, publi
   template <typename Work>
   absl::Status Take(Work work) {
     auto member = OpenRecord();
-    const absl::Status result = member.ok() ? work(*member) : member.status();
+    absl::Status result = member.ok() ? work(*member) : member.status();
     EndStep();
     return result;
   }

@@ -32,7 +32,7 @@ Step SwitchRuns::Apply(SwitchCommand command) {
   has_snapshot_ = has_finished_ = is_gone_ = returns_to_etcd_ = false;
   is_undisturbed_ = true;
   history_ += "\nRun with goal " + std::to_string(static_cast<int>(command_.allows.goal));
-  const Step last = TakeSteps();
+  Step last = TakeSteps();
   if (!returns_to_etcd_ || is_gone_) return last;
   command_.allows.goal = Goal::kEtcd;
   TakeSteps();

@@ -295,6 +295,8 @@ TEST_F(JoinTest, NobodyGoesOnWithEtcdsDataWhileOthersRunEtcd) {
   ServeCluster("3.4.0");
   EXPECT_EQ(check().value()->level, membership::kOwnLevel) << "they were taken over as well";
   Serve("http://h:2", "/version", R"({"etcdserver":"3.4.23","etcdcluster":"3.4.0"})");
+  EXPECT_TRUE(absl::StrContains(check().status().message(), "bring all members to one release"));
+  Serve("http://h:1", "/version", R"({"etcdserver":"3.4.23","etcdcluster":"3.4.0"})");
   EXPECT_TRUE(absl::StrContains(check().status().message(), "has no rolling migration"));
   Serve("http://h:1", "/version", R"({"etcdserver":"3.6.17","etcdcluster":"3.6.0"})");
   Serve("http://h:2", "/version", R"({"etcdserver":"3.6.17","etcdcluster":"3.6.0"})");

@@ -251,8 +251,8 @@ constexpr FlagRow kFlags[] = {
      "migrate an etcd 3.4 to 3.7 data directory in place at startup; etcd's files are kept in "
      "DATA-DIR/member/member.etcd"},
     {"replaced-etcd-release", T::kString, "", "", G::kOwn, S::kWorks,
-     "release of the etcd that wrote the data, such as 3.5.16, if no running member can tell it; "
-     "the cluster records it once"},
+     "release of the etcd that wrote the data, such as 3.5.16. The cluster records it, unless a "
+     "running member has told the release"},
     {"io-threads", T::kInt, "-1", "", G::kOwn, S::kWorks,
      "threads for socket I/O and TLS under load, up to 64; -1: (CPUs - 2) / 2, at most 6"},
     {"memory-limit-bytes", T::kUint, "0", "", G::kOwn, S::kWorks,
@@ -311,8 +311,8 @@ constexpr FlagRow kFlags[] = {
      "with authentication enabled, allow member list and lease keepalive requests without a user, "
      "as etcd 3.4 does"},
     {"allow-replaced-etcd-clients", T::kBool, "true", "", G::kOwn, S::kWorks,
-     "with authentication enabled, allow member list, lease keepalive and status requests without "
-     "a user, as far as the replaced etcd did"},
+     "allow member list, lease keepalive and status requests without a login, if the replaced etcd "
+     "allowed them"},
     {"audit-log-path", T::kString, "", "", G::kOwn, S::kWorks,
      "write a JSON line to this file for each change, login, denied request and admin operation"},
     {"audit-log-max-bytes", T::kUint, "104857600", "", G::kOwn, S::kWorks,

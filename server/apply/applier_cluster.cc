@@ -30,13 +30,14 @@ ApplyResult Applier::ApplyMemberAttributes(std::string_view body, const ParsedRe
     ETCDD_LOG(kInfo, "the cluster shares its log with etcd",
               {{"noted-by-member-id", base::LogId(request.member_id())}});
   }
-  const auto replaced = membership::ReplacedEtcdIn(body);
-  if (replaced.has_value() && parts_.cluster->replaced_etcd().empty()) {
-    const std::string release = membership::ReleaseText(*replaced);
-    parts_.cluster->SetReplacedEtcd(release, batch);
+  const auto claim = membership::ReplacedEtcdIn(body);
+  if (claim.has_value() && membership::Overrules(*claim, *parts_.cluster)) {
+    parts_.cluster->SetReplacedEtcd(membership::RecordText(claim->replaced), batch);
+    const auto differences =
+        membership::DifferencesFromEtcd(membership::ReleaseText(claim->replaced.release));
     ETCDD_LOG(kInfo, "recorded the release of the replaced etcd",
-              {{"etcd-release", release},
-               {"differences", absl::StrJoin(membership::DifferencesFromEtcd(release), " ")}});
+              {{"etcd-release", parts_.cluster->replaced_etcd()},
+               {"differences", absl::StrJoin(differences, " ")}});
   }
   return {};
 }

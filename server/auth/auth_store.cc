@@ -65,6 +65,12 @@ auto IsOf(const KeyRange& range) {
 
 }  // namespace
 
+absl::StatusOr<bool> IsEnabledIn(const mvcc::View& view) {
+  const auto enabled = view.Get(Bucket::kAuth, kEnabledKey);
+  if (!enabled.ok() && !absl::IsNotFound(enabled.status())) return enabled.status();
+  return enabled.ok() && *enabled == kOn;
+}
+
 absl::Status AuthStore::Restore(const mvcc::View& view) {
   enabled_ = false;
   revision_ = kFirstAuthRevision;
@@ -72,9 +78,7 @@ absl::Status AuthStore::Restore(const mvcc::View& view) {
   roles_.clear();
   record_bytes_ = 0;
   tokens_->InvalidateAll();
-  auto enabled = view.Get(Bucket::kAuth, kEnabledKey);
-  if (!enabled.ok() && !absl::IsNotFound(enabled.status())) return enabled.status();
-  enabled_ = enabled.ok() && *enabled == kOn;
+  ETCDD_ASSIGN_OR_RETURN(enabled_, IsEnabledIn(view));
   auto revision = view.Get(Bucket::kAuth, kRevisionKey);
   if (!revision.ok() && !absl::IsNotFound(revision.status())) return revision.status();
   if (revision.ok()) {

@@ -34,6 +34,9 @@ inline constexpr std::string_view kRootRole = "root";
 // A store in which nothing was ever changed.
 inline constexpr uint64_t kFirstAuthRevision = 1;
 
+// Whether authentication is on in a storage that no AuthStore has loaded.
+absl::StatusOr<bool> IsEnabledIn(const mvcc::View& view);
+
 struct NewUser {
   std::string_view name;
   std::string_view password_hash;  // empty for no_password

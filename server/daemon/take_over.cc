@@ -78,12 +78,6 @@ absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
     ETCDD_ASSIGN_OR_RETURN(
         release, ReleaseToTakeOver(config, etcd.cluster, restored, InCluster(self.cluster_id, host),
                                    [&host] { return WaitForRelease(host); }));
-    if (!restored && !release.has_value() && config.replaced_etcd_release.empty()) {
-      ETCDD_LOG(kWarn,
-                "no running member tells the release of etcd, so clients that send requests before "
-                "their login, such as Patroni, may be refused; set --replaced-etcd-release",
-                {{"data-dir", dir.root()}});
-    }
   } else if (!restored) {
     ETCDD_RETURN_IF_ERROR(CheckCanForceNewCluster(host.fs(), dir.WalDir(), etcd.log_start,
                                                   etcd.cluster, etcd.applied));

@@ -105,8 +105,8 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Close connections, or raise the hard limit of open files (LimitNOFILE) and restart it."},
       {"client_refused", kWarning,
        "The member refuses a known client again and again, for its login or its permissions.",
-       "Do what the detail says, or stop the client. The warning ends a minute after the last "
-       "refusal (docs/security.md, \"A client is refused\")."},
+       "Do what the detail says, or stop the client. The warning ends a minute or more after the "
+       "last refusal (docs/security.md, \"A client is refused\")."},
       {"disk_out_of_space", kWarning,
        "The disk has no space for puts. The member refuses them when its preallocated WAL or its "
        "memtables are full.",

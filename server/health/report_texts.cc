@@ -22,4 +22,13 @@ bool KeysTakeMostMemory(const v1::Condition& condition) {
   return absl::StrContains(condition.detail(), "keys and their history take the most");
 }
 
+bool NotesRefusedClients(const v1::OverviewResponse& overview) {
+  for (const v1::MemberOverview& member : overview.members()) {
+    for (const std::string& note : member.vitals().notes()) {
+      if (note.starts_with(kRefusedClientsWords)) return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace etcdd::server

@@ -9,12 +9,16 @@
 
 namespace etcdd::v1 {
 class Condition;
+class OverviewResponse;
 }  // namespace etcdd::v1
 
 namespace etcdd::server {
 
 // In a remedy, before the name of another condition.
 inline constexpr char kDeferralWords[] = "First follow the remedy of ";
+
+// Begins a member's note on the clients that it refuses.
+inline constexpr char kRefusedClientsWords[] = "It keeps refusing clients ";
 
 enum class RemedyKind : uint8_t {
   kGeneral,   // that of condition_texts.h, and it names no command
@@ -26,5 +30,8 @@ RemedyKind KindOfRemedy(const v1::Condition& condition);
 
 // Whether keys take more of the member's memory than leases or users do.
 bool KeysTakeMostMemory(const v1::Condition& condition);
+
+// Whether a member has a note on clients that it refuses.
+bool NotesRefusedClients(const v1::OverviewResponse& overview);
 
 }  // namespace etcdd::server

@@ -108,6 +108,9 @@ std::string DescribeRisks(const v1::OverviewResponse& overview) {
   // "All is well" must not vouch for these.
   if (is_well && rejoin == v1::Answer::NOT_CHECKED) text += " The loss of a disk was not checked.";
   if (is_well && restore == v1::Answer::NOT_CHECKED) text += " The restore was not checked.";
+  if (is_well && NotesRefusedClients(overview)) {
+    text += " Some clients are refused again and again; see the notes.";
+  }
   return text;
 }
 

@@ -574,9 +574,11 @@ absl::StatusOr<OpenedMember> MemberStart::OpenMember(Bootstrapped member) {
   ETCDD_ASSIGN_OR_RETURN(options.bootstrap_id,
                          OpenBootstrapId(host_, dir_, member, *storage_.backend()->NewView()));
   ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, member.cluster_id, member.member_id));
-  ETCDD_ASSIGN_OR_RETURN(options.joined_release,
+  ETCDD_ASSIGN_OR_RETURN(const FoundReleases releases,
                          ReleaseAtStart(host_, ListedConfig(), member,
                                         *storage_.backend()->NewView(), taken_over_, forces()));
+  options.joined_release = releases.joined;
+  options.replaced_etcd = releases.replaced;
   ETCDD_ASSIGN_OR_RETURN(options.etcd_log_end, EtcdLogEnd(fs_, dir_, member.storage->LastIndex()));
   if (parts_.tune_server) parts_.tune_server(&options);
   host_.Connect(

@@ -53,7 +53,6 @@ EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory
   options.client_cert_auth = config.client_tls.client_cert_auth;
   options.allow_etcd34_clients = config.allow_etcd34_clients;
   options.allow_replaced_etcd_clients = config.allow_replaced_etcd_clients;
-  options.stated_release = membership::ParseExactRelease(config.replaced_etcd_release);
   options.memory = memory;
   options.store.resident_bytes_max = memory.values_bytes_max;
   options.store.full_scan_bytes_max =

@@ -161,7 +161,7 @@ void EtcdServer::MakeClusterParts() {
                        .tick_interval = options_.tick_interval,
                        .request_timeout = options_.RequestTimeout(),
                        .joined_release = options_.joined_release,
-                       .stated_release = options_.stated_release,
+                       .replaced_etcd = options_.replaced_etcd,
                        .learners_max = options_.learners_max,
                        .keeps_removed_out = options_.join_rules.has_value()});
   own_.leadership = std::make_unique<Leadership>(

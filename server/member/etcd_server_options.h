@@ -27,6 +27,7 @@
 #include "server/membership/etcd_release.h"
 #include "server/membership/join_key.h"
 #include "server/membership/peer_identity.h"
+#include "server/membership/replaced_etcd.h"
 #include "server/metrics/server_metrics.h"
 #include "server/os/memory/memory_budget.h"
 
@@ -75,8 +76,8 @@ struct EtcdServerOptions {
   bool allow_etcd34_clients = false;
   // The same for the methods that the replaced etcd allowed, and that clients need (AUTH-038).
   bool allow_replaced_etcd_clients = true;
-  // The replaced etcd, as the operator has stated it (membership/replaced_etcd.h).
-  std::optional<membership::Release> stated_release = std::nullopt;
+  // The replaced etcd, as this start has found it.
+  std::optional<membership::ReplacedEtcd> replaced_etcd = std::nullopt;
   // The etcd release that the cluster ran or emulated when this member joined it; nullopt: none.
   // The log then holds only entries that this release understands (membership/etcd_release.h).
   std::optional<membership::Release> joined_release = std::nullopt;

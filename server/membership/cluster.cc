@@ -186,9 +186,8 @@ void Cluster::SetMetEtcd(mvcc::Batch& batch) {
   batch.Put(mvcc::Bucket::kCluster, kMetEtcdKey, "true");
 }
 
-void Cluster::SetReplacedEtcd(std::string release, mvcc::Batch& batch) {
-  ETCDD_CHECK(replaced_etcd_.empty());
-  replaced_etcd_ = std::move(release);
+void Cluster::SetReplacedEtcd(std::string record, mvcc::Batch& batch) {
+  replaced_etcd_ = std::move(record);
   batch.Put(mvcc::Bucket::kCluster, kReplacedEtcdKey, replaced_etcd_);
 }
 

@@ -67,7 +67,7 @@ class Cluster {
   mvcc::FeatureLevel feature_level() const { return feature_level_; }
   // Whether a member has said in the log that etcd 3.7 writes, or wrote, entries of this cluster.
   bool met_etcd() const { return met_etcd_; }
-  // The etcd that the cluster ran before, "3.5.16"; empty: none is recorded. It is set only once.
+  // The etcd that the cluster ran before (replaced_etcd.h); empty: none is recorded.
   const std::string& replaced_etcd() const { return replaced_etcd_; }
   // The bootstrap id in the founder's entry, if this process has applied it. It is not stored here.
   std::optional<uint64_t> founding_id() const { return founding_id_; }
@@ -93,7 +93,7 @@ class Cluster {
   // Requires: `level` is above feature_level().
   void RaiseFeatureLevel(mvcc::FeatureLevel level, mvcc::Batch& batch);
   void SetMetEtcd(mvcc::Batch& batch);
-  void SetReplacedEtcd(std::string release, mvcc::Batch& batch);
+  void SetReplacedEtcd(std::string record, mvcc::Batch& batch);
 
   // A learner that this member refused for its own --max-learners, since the entry named no limit.
   // Members with another limit have added it, and may promote it (CLUS-013). The latest are kept.

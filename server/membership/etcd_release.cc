@@ -72,6 +72,11 @@ absl::StatusOr<Release> ParseRelease(std::string_view text) {
     if (patch >= one.patch_min && patch <= one.patch_max) return Release{one.level, one.named};
   }
   const std::string name(text);
+  if (version.has_value() && *version < kEtcd34) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("etcd ", name, " was not tested in one cluster with etcdd: first upgrade it ",
+                     "to ", ReleaseText(NewestRelease(kEtcd35)), ", one minor version at a time"));
+  }
   // Not even the supported patch of 3.4 has a rolling migration, so it is no goal of an upgrade.
   if (newest == nullptr || newest->level == kEtcd34) {
     return absl::FailedPreconditionError(

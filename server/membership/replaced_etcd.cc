@@ -1,14 +1,20 @@
 #include "server/membership/replaced_etcd.h"
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 
+#include "absl/strings/str_cat.h"
 #include "server/base/coding.h"
 
 namespace etcdd::membership {
 namespace {
 
-constexpr uint32_t kReplacedEtcdField = 1002;
+constexpr uint32_t kFindingField = 1002;
+constexpr uint32_t kCopyField = 1003;
+
+// By ReplacedEtcd::Source.
+constexpr std::array<const char*, 3> kSourceNames = {"assumed", "stated", "seen"};
 
 // Patroni lists the members before it logs in, and Patroni 3.0 renews its lease with an expired
 // token. Scripts ask for the status. The other open requests of etcd change the cluster, or show
@@ -19,11 +25,40 @@ constexpr absl::Span<const std::string_view> kAllButStatus(kNeededMethods.data()
 
 }  // namespace
 
-std::optional<Release> ReplacedEtcd(const Cluster& cluster, std::optional<Release> joined,
-                                    std::optional<Release> stated) {
-  if (!cluster.replaced_etcd().empty()) return ParseExactRelease(cluster.replaced_etcd());
-  // A restored cluster follows the newest patch without having run it. Only an older one is a fact.
-  return joined.has_value() && IsLenient(*joined) ? joined : stated;
+std::string RecordText(const ReplacedEtcd& replaced) {
+  return absl::StrCat(ReleaseText(replaced.release), " ",
+                      kSourceNames.at(static_cast<size_t>(replaced.source)));
+}
+
+std::optional<ReplacedEtcd> ParseRecord(std::string_view text) {
+  const size_t space = text.find(' ');
+  if (space == std::string_view::npos) return std::nullopt;
+  const std::optional<Release> release = ParseExactRelease(text.substr(0, space));
+  const auto* const name = std::ranges::find(kSourceNames, text.substr(space + 1));
+  if (!release.has_value() || name == kSourceNames.end()) return std::nullopt;
+  return ReplacedEtcd{*release, static_cast<ReplacedEtcd::Source>(name - kSourceNames.begin())};
+}
+
+bool Overrules(const ReplacedEtcdClaim& claim, const Cluster& cluster) {
+  const std::optional<ReplacedEtcd> record = ParseRecord(cluster.replaced_etcd());
+  if (!record.has_value() || claim.replaced.source > record->source) return true;
+  return claim.replaced.source == record->source && !claim.is_copy && claim.replaced != *record;
+}
+
+std::optional<ReplacedEtcdClaim> ClaimOf(const Cluster& cluster,
+                                         std::optional<ReplacedEtcd> found) {
+  const std::optional<ReplacedEtcd> record = ParseRecord(cluster.replaced_etcd());
+  if (found.has_value() && (!record.has_value() || found->source >= record->source)) {
+    return ReplacedEtcdClaim{*found};
+  }
+  if (!record.has_value()) return std::nullopt;
+  return ReplacedEtcdClaim{*record, /*is_copy=*/true};
+}
+
+std::optional<ReplacedEtcd> KnownReplacedEtcd(const Cluster& cluster,
+                                              std::optional<ReplacedEtcd> found) {
+  if (found.has_value() && Overrules({*found, /*is_copy=*/true}, cluster)) return found;
+  return ParseRecord(cluster.replaced_etcd());
 }
 
 absl::Span<const std::string_view> MethodsWithoutLogin(const Release& replaced) {
@@ -42,20 +77,23 @@ std::string MethodList(absl::Span<const std::string_view> methods) {
   return list;
 }
 
-std::string ReplacedEtcdField(const Release& replaced) {
+std::string ReplacedEtcdField(const ReplacedEtcdClaim& claim) {
   std::string field;
-  base::AppendBytesField(kReplacedEtcdField, ReleaseText(replaced), &field);
+  base::AppendBytesField(claim.is_copy ? kCopyField : kFindingField, RecordText(claim.replaced),
+                         &field);
   return field;
 }
 
-std::optional<Release> ReplacedEtcdIn(std::string_view request) {
+std::optional<ReplacedEtcdClaim> ReplacedEtcdIn(std::string_view request) {
   // The request has only numbers and strings.
   while (const std::optional<uint64_t> tag = base::TakeVarint(&request)) {
     const uint64_t value = base::TakeVarint(&request).value_or(0);
     if (*tag % 8 == 0) continue;
     if (*tag % 8 != 2 || value > request.size()) break;
-    if (*tag == base::BytesTag(kReplacedEtcdField)) {
-      return ParseExactRelease(request.substr(0, value));
+    const bool is_copy = *tag == base::BytesTag(kCopyField);
+    if (is_copy || *tag == base::BytesTag(kFindingField)) {
+      const std::optional<ReplacedEtcd> replaced = ParseRecord(request.substr(0, value));
+      if (replaced.has_value()) return ReplacedEtcdClaim{*replaced, is_copy};
     }
     request.remove_prefix(value);
   }

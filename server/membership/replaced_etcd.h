@@ -6,6 +6,7 @@
 //
 // Free functions; thread-safe.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,10 +17,37 @@
 
 namespace etcdd::membership {
 
-// The recorded release. Until there is one, it is the release that this member has found beside it
-// (`joined`), or else the one that the operator has `stated`. nullopt: none, or it is not known.
-std::optional<Release> ReplacedEtcd(const Cluster& cluster, std::optional<Release> joined,
-                                    std::optional<Release> stated);
+struct ReplacedEtcd {
+  // In rising order of trust.
+  enum class Source : uint8_t {
+    kAssumed,  // only the minor version is known, and the patch is 0
+    kStated,   // by the operator
+    kSeen,     // in the answer of a running member
+  };
+  Release release;
+  Source source = Source::kAssumed;
+  friend bool operator==(const ReplacedEtcd&, const ReplacedEtcd&) = default;
+};
+
+// "3.5.16 seen", as in Cluster::replaced_etcd.
+std::string RecordText(const ReplacedEtcd& replaced);
+std::optional<ReplacedEtcd> ParseRecord(std::string_view text);
+
+// What a member puts into the log.
+struct ReplacedEtcdClaim {
+  ReplacedEtcd replaced;
+  // It is a copy of that member's record, which may be outdated.
+  bool is_copy = false;
+  friend bool operator==(const ReplacedEtcdClaim&, const ReplacedEtcdClaim&) = default;
+};
+
+// Whether the claim takes the place of the record. Among equal sources, the last finding counts.
+bool Overrules(const ReplacedEtcdClaim& claim, const Cluster& cluster);
+// The claim of a member that has `found` this at its start.
+std::optional<ReplacedEtcdClaim> ClaimOf(const Cluster& cluster, std::optional<ReplacedEtcd> found);
+// The record, unless that member has found something more trusted, which the log has yet to bring.
+std::optional<ReplacedEtcd> KnownReplacedEtcd(const Cluster& cluster,
+                                              std::optional<ReplacedEtcd> found);
 
 // The methods that need no login in a cluster that ran `replaced`, such as "MemberList".
 absl::Span<const std::string_view> MethodsWithoutLogin(const Release& replaced);
@@ -29,8 +57,8 @@ absl::Span<const std::string_view> MethodsOfEtcd34Clients();
 std::string MethodList(absl::Span<const std::string_view> methods);
 
 // Follows a ClusterMemberAttrSetRequest, and sets Cluster::replaced_etcd. Other programs skip it.
-std::string ReplacedEtcdField(const Release& replaced);
+std::string ReplacedEtcdField(const ReplacedEtcdClaim& claim);
 // nullopt: the serialized request has no such field.
-std::optional<Release> ReplacedEtcdIn(std::string_view request);
+std::optional<ReplacedEtcdClaim> ReplacedEtcdIn(std::string_view request);
 
 }  // namespace etcdd::membership

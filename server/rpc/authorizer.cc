@@ -13,7 +13,6 @@
 #include "server/base/retry_elsewhere.h"
 #include "server/base/status_macros.h"
 #include "server/concurrency/store_calls.h"
-#include "server/membership/replaced_etcd.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/permissions.h"
 #include "server/rpc/request.h"
@@ -30,6 +29,21 @@ bool IsHealthProbe(const Call& call, const absl::Status& status) {
   }
   const auto range = apply::ParseRange(call.request());
   return range && range->range_end.empty() && (range->key == "health" || range->key == "a");
+}
+
+bool IsUser(const auth::AuthStore& store, const auth::AuthInfo& who) {
+  return store.PasswordStamp(who.username) != 0;
+}
+
+std::string NoteOnExemptMethods(const membership::ReplacedEtcd& replaced) {
+  const bool is_assumed = replaced.source == membership::ReplacedEtcd::Source::kAssumed;
+  return absl::StrCat(
+      membership::MethodList(membership::MethodsWithoutLogin(replaced.release)),
+      " need no login, as with ", is_assumed ? "old patches of " : "", "the replaced etcd ",
+      membership::ShortText(replaced.release.level), ". ",
+      is_assumed ? "Its patch is not known: state it with --replaced-etcd-release. " : "",
+      "Patroni needs that at each of its starts. If no client does, end it with "
+      "--allow-replaced-etcd-clients=false (docs/security.md, \"Requests without a login\").");
 }
 
 }  // namespace
@@ -95,11 +109,17 @@ absl::Status Authorizer::Check(CallContext& call, const Method& method,
   return absl::OkStatus();
 }
 
-std::optional<membership::Release> Authorizer::ReplacedEtcd() const {
-  const server::EtcdServerOptions& options = server_->options();
-  if (!options.allow_replaced_etcd_clients) return std::nullopt;
-  return membership::ReplacedEtcd(server_->cluster(), options.joined_release,
-                                  options.stated_release);
+const std::optional<membership::ReplacedEtcd>& Authorizer::LenientEtcd() const {
+  const membership::Cluster& cluster = server_->cluster();
+  if (read_record_ == cluster.replaced_etcd()) return lenient_etcd_;
+  read_record_ = cluster.replaced_etcd();
+  lenient_etcd_ = membership::KnownReplacedEtcd(cluster, server_->options().replaced_etcd);
+  if (lenient_etcd_ && !membership::IsLenient(lenient_etcd_->release)) lenient_etcd_.reset();
+  return lenient_etcd_;
+}
+
+bool Authorizer::HasEndedExemption() const {
+  return !server_->options().allow_replaced_etcd_clients && LenientEtcd().has_value();
 }
 
 bool Authorizer::IsExempt(const Method& method) const {
@@ -109,19 +129,25 @@ bool Authorizer::IsExempt(const Method& method) const {
   if (server_->options().allow_etcd34_clients && has_it(membership::MethodsOfEtcd34Clients())) {
     return true;
   }
-  const std::optional<membership::Release> replaced = ReplacedEtcd();
-  return replaced.has_value() && has_it(membership::MethodsWithoutLogin(*replaced));
+  const std::optional<membership::ReplacedEtcd>& replaced = LenientEtcd();
+  return replaced.has_value() && server_->options().allow_replaced_etcd_clients &&
+         has_it(membership::MethodsWithoutLogin(replaced->release));
 }
 
 void Authorizer::CountLogin(const CallContext& call) const {
-  if (call.admission().who.username.empty()) return;
-  refusals_.OnLogin(FactsOf(call), server_->clock().Monotonic());
+  if (!IsUser(*auth_, call.admission().who)) return;
+  refusals_.OnLogin(FactsOf(call), {TokenOf(call), auth_->revision()},
+                    server_->clock().Monotonic());
 }
 
 void Authorizer::CountRefusal(const CallContext& call, const absl::Status& status) const {
   const std::optional<RefusalReason> reason = ReasonOfRefusal(status);
   if (!reason.has_value()) return;
-  refusals_.OnRefusal(FactsOf(call), *call.admission().route->method, *reason,
+  CallerFacts caller = FactsOf(call);
+  // A certificate may have any name, and the gateway and a token overrule it.
+  const Admission& admission = call.admission();
+  if (!admission.login && !IsUser(*auth_, admission.who)) caller.user = "";
+  refusals_.OnRefusal(caller, {TokenOf(call), auth_->revision()}, *admission.route->method, *reason,
                       server_->clock().Monotonic());
 }
 
@@ -135,29 +161,25 @@ void Authorizer::CountAnswer(const Call& call, const absl::Status& status) const
   CallerFacts caller = FactsOf(call);
   caller.user = login.name();
   const absl::Duration now = server_->clock().Monotonic();
-  if (status.ok()) return refusals_.OnLogin(caller, now);
+  const ClientRefusals::Credentials credentials = {"", auth_->revision()};
+  if (status.ok()) return refusals_.OnLogin(caller, credentials, now);
   if (ReasonOfRefusal(status) == RefusalReason::kWrongPassword) {
-    refusals_.OnRefusal(caller, *call.admission().route->method, RefusalReason::kWrongPassword,
-                        now);
+    refusals_.OnRefusal(caller, credentials, *call.admission().route->method,
+                        RefusalReason::kWrongPassword, now);
   }
 }
 
 void Authorizer::Report(base::Conditions* out) const {
-  refusals_.Report(server_->clock().Monotonic(), out);
+  refusals_.Report(server_->clock().Monotonic(), HasEndedExemption(), out);
 }
 
 std::vector<std::string> Authorizer::Notes() const {
   if (!auth_->enabled()) return {};
   const absl::Duration now = server_->clock().Monotonic();
-  std::vector<std::string> notes = {refusals_.NoteOnStrangers(now),
+  std::vector<std::string> notes = {refusals_.NoteOnStrangers(now, HasEndedExemption()),
                                     refusals_.NoteOnExemptions(now)};
-  const std::optional<membership::Release> replaced = ReplacedEtcd();
-  if (replaced.has_value() && !membership::MethodsWithoutLogin(*replaced).empty()) {
-    notes.push_back(absl::StrCat(
-        membership::MethodList(membership::MethodsWithoutLogin(*replaced)),
-        " need no login, as with the replaced etcd ", membership::ShortText(replaced->level),
-        ". If no client relies on that, end it with --allow-replaced-etcd-clients=false "
-        "(docs/security.md, \"Requests without a login\")."));
+  if (LenientEtcd().has_value() && !HasEndedExemption()) {
+    notes.push_back(NoteOnExemptMethods(*LenientEtcd()));
   }
   std::erase(notes, "");
   return notes;

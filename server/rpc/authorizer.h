@@ -23,7 +23,7 @@
 #include "server/base/condition.h"
 #include "server/base/lifetime.h"
 #include "server/member/local_member.h"
-#include "server/membership/etcd_release.h"
+#include "server/membership/replaced_etcd.h"
 #include "server/rpc/auditor.h"
 #include "server/rpc/call.h"
 #include "server/rpc/call_load.h"
@@ -138,8 +138,9 @@ class Authorizer {
   void Add(std::weak_ptr<OpenRequest> request);
 
  private:
-  // nullopt: there is none, or its clients get no exemption.
-  std::optional<membership::Release> ReplacedEtcd() const;
+  // nullopt: there is none, or it needed a login for all requests.
+  const std::optional<membership::ReplacedEtcd>& LenientEtcd() const;
+  bool HasEndedExemption() const;
   void CountAnswer(const Call& call, const absl::Status& status) const;
   void CountRefusal(const CallContext& call, const absl::Status& status) const;
   void RunAwaitingChange();
@@ -155,6 +156,9 @@ class Authorizer {
   size_t purge_at_ = 0;                           // the size at which expired ones are removed
   size_t tokens_awaited_ = 0;
   std::vector<absl::AnyInvocable<void()>> awaiting_change_;
+  // The result of LenientEtcd, and the record that it is for. Each keepalive needs it.
+  mutable std::optional<membership::ReplacedEtcd> lenient_etcd_;
+  mutable std::optional<std::string> read_record_;
   base::Lifetime lifetime_;  // the server's callbacks may outlive this object
 };
 

@@ -1,6 +1,7 @@
 #include "server/rpc/client_refusals.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -9,6 +10,7 @@
 #include "server/base/api_error.h"
 #include "server/base/text/host_port.h"
 #include "server/base/text/utf8.h"
+#include "server/health/report_texts.h"
 #include "server/membership/replaced_etcd.h"
 #include "server/metrics/top/names.h"
 
@@ -44,11 +46,21 @@ std::string FirstOf(std::vector<std::string> clients) {
   return absl::StrJoin(clients, "; ");
 }
 
-std::string CauseAndRemedy(const Method& method, RefusalReason reason) {
-  const char* const or_allow =
-      std::ranges::count(membership::MethodsOfEtcd34Clients(), method.name()) > 0
-          ? ". If that does not help, as with Patroni, give all members --allow-etcd34-clients"
-          : "";
+size_t HashOf(std::string_view token) { return std::hash<std::string_view>()(token); }
+
+// Patroni sends these without a valid login, whatever its settings are.
+bool IsSentWithoutLogin(const Method& method) {
+  return std::ranges::count(membership::MethodsOfEtcd34Clients(), method.name()) > 0;
+}
+
+std::string CauseAndRemedy(const Method& method, RefusalReason reason, bool has_ended_exemption) {
+  std::string or_allow;
+  if (IsSentWithoutLogin(method)) {
+    or_allow = absl::StrCat(". If that does not help, as with Patroni, ",
+                            has_ended_exemption
+                                ? "remove --allow-replaced-etcd-clients=false from all members"
+                                : "give all members --allow-etcd34-clients");
+  }
   switch (reason) {
     case RefusalReason::kNoLogin:
       return absl::StrCat("without a login. Give it a user and a password", or_allow);
@@ -84,13 +96,14 @@ std::optional<RefusalReason> ReasonOfRefusal(const absl::Status& status) {
 }
 
 void ClientRefusals::Series::Add(absl::Duration now) {
-  if (now - last >= kPause) *this = {.first = now};
+  if (now - last >= kGapMax) *this = {.first = now};
   ++count;
   last = now;
 }
 
 bool ClientRefusals::Series::Repeats(absl::Duration now) const {
-  return count >= kRefusalsMin && last - first >= kSpanMin && now - last < kPause;
+  return count >= kRefusalsMin && last - first >= kSpanMin &&
+         now - last < std::max(kPause, 2 * (last - first) / (count - 1));
 }
 
 ClientRefusals::Row& ClientRefusals::UseRow(Table& table, const CallerFacts& caller,
@@ -103,16 +116,37 @@ ClientRefusals::Row& ClientRefusals::UseRow(Table& table, const CallerFacts& cal
   return row;
 }
 
-void ClientRefusals::OnLogin(const CallerFacts& caller, absl::Duration now) {
-  logins_.Use(ClientName(caller.user, caller)) = now;
-  logins_.Use(ClientName("", caller)) = now;
+void ClientRefusals::OnLogin(const CallerFacts& caller, const Credentials& credentials,
+                             absl::Duration now) {
+  const Login login = {now, credentials.auth_revision, HashOf(credentials.token)};
+  logins_.Use(ClientName(caller.user, caller)) = login;
+  logins_.Use(ClientName("", caller)) = login;
 }
 
-void ClientRefusals::OnRefusal(const CallerFacts& caller, const Method& method,
-                               RefusalReason reason, absl::Duration now) {
+// Behind a proxy all callers have the same address and user agent, so more must fit.
+bool ClientRefusals::IsKnown(const Login& login, const Credentials& credentials,
+                             const Method& method, RefusalReason reason) {
+  const bool may_have_ended = login.auth_revision != credentials.auth_revision;
+  switch (reason) {
+    case RefusalReason::kNoLogin:
+      return IsSentWithoutLogin(method);
+    case RefusalReason::kDeadToken:
+      return may_have_ended || login.token_hash == HashOf(credentials.token);
+    case RefusalReason::kWrongPassword:
+      return may_have_ended;
+    case RefusalReason::kNoPermission:
+      break;
+  }
+  return false;
+}
+
+void ClientRefusals::OnRefusal(const CallerFacts& caller, const Credentials& credentials,
+                               const Method& method, RefusalReason reason, absl::Duration now) {
   const bool is_claim = reason == RefusalReason::kWrongPassword;
   std::string login = ClientName(is_claim ? caller.user : "", caller);
-  const bool is_known = (!is_claim && !caller.user.empty()) || logins_.Find(login) != nullptr;
+  const Login* const last = logins_.Find(login);
+  const bool is_known = (!is_claim && !caller.user.empty()) ||
+                        (last != nullptr && IsKnown(*last, credentials, method, reason));
   // What a stranger gives as its user may be a password.
   const CallerFacts shown = {is_known ? caller.user : "", caller.address, caller.user_agent};
   Row& row = UseRow(is_known ? known_ : strangers_, shown, method, reason);
@@ -129,44 +163,46 @@ void ClientRefusals::OnExemption(const CallerFacts& caller, const Method& method
 
 bool ClientRefusals::HasRecovered(const Row& row) const {
   if (row.reason == RefusalReason::kNoPermission) return false;  // a login does not help
-  const absl::Duration* const login = logins_.Find(row.login);
-  return login != nullptr && *login >= row.all.last;
+  const Login* const login = logins_.Find(row.login);
+  return login != nullptr && login->time >= row.all.last;
 }
 
 bool ClientRefusals::IsLockedOut(const Row& row, absl::Duration now) const {
   return row.since_login.Repeats(now) && !HasRecovered(row);
 }
 
-std::string ClientRefusals::Describe(const Row& row) {
+std::string ClientRefusals::Describe(const Row& row, bool has_ended_exemption) {
   return absl::StrCat(ClientText(row.client), " has sent ", std::string(row.method->name()), " ",
                       row.all.count, " times in ", WholeSeconds(row.all.last - row.all.first), " ",
-                      CauseAndRemedy(*row.method, row.reason));
+                      CauseAndRemedy(*row.method, row.reason, has_ended_exemption));
 }
 
-void ClientRefusals::Report(absl::Duration now, base::Conditions* out) const {
+void ClientRefusals::Report(absl::Duration now, bool has_ended_exemption,
+                            base::Conditions* out) const {
   std::vector<std::string> clients;
   for (const auto& [key, row] : known_.rows()) {
-    if (IsLockedOut(row, now)) clients.push_back(Describe(row));
+    if (IsLockedOut(row, now)) clients.push_back(Describe(row, has_ended_exemption));
   }
   if (clients.empty()) return;
   out->push_back({base::ConditionKind::kClientRefused, FirstOf(std::move(clients))});
 }
 
-std::string ClientRefusals::NoteOnStrangers(absl::Duration now) const {
+std::string ClientRefusals::NoteOnStrangers(absl::Duration now, bool has_ended_exemption) const {
   std::vector<std::string> clients;
-  // A stranger may share the address of a client that works. But the tokens of such a client expire
-  // all the time.
-  for (const auto& [key, row] : known_.rows()) {
-    if (row.reason != RefusalReason::kDeadToken && row.all.Repeats(now) && !IsLockedOut(row, now)) {
-      clients.push_back(Describe(row));
+  for (const Table* table : {&known_, &strangers_}) {
+    for (const auto& [key, row] : table->rows()) {
+      const bool is_locked_out = IsLockedOut(row, now);
+      if (table == &known_ && is_locked_out) continue;
+      // A stranger may share the address of a client that works. But the tokens of such a client
+      // expire all the time.
+      if (row.reason == RefusalReason::kDeadToken ? is_locked_out : row.all.Repeats(now)) {
+        clients.push_back(Describe(row, has_ended_exemption));
+      }
     }
   }
-  for (const auto& [key, row] : strangers_.rows()) {
-    if (row.all.Repeats(now)) clients.push_back(Describe(row));
-  }
   if (clients.empty()) return "";
-  return absl::StrCat("It keeps refusing clients that may be strangers. Check whether they are ",
-                      "yours: ", FirstOf(std::move(clients)), ".");
+  return absl::StrCat(server::kRefusedClientsWords, "that may be strangers. Check whether they ",
+                      "are yours: ", FirstOf(std::move(clients)), ".");
 }
 
 std::string ClientRefusals::NoteOnExemptions(absl::Duration now) const {

@@ -108,7 +108,13 @@ class WatchSession final : public mvcc::WatchSink,
     if (watches_ == nullptr) return;
     if (!EndsEmptyStream(stream_->context(), last_refusal_, is_half_closed_)) return;
     const auto is_over = [](const auto& each) { return IsOver(*each.second); };
-    if (std::ranges::all_of(watches_->watchers(), is_over)) End(last_refusal_);
+    if (!std::ranges::all_of(watches_->watchers(), is_over)) return;
+    if (!absl::IsResourceExhausted(last_refusal_)) return End(last_refusal_);
+    // Patroni reads its keys and watches again without a pause.
+    server_->strand().PostAfter(absl::Seconds(1), [weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (self != nullptr && self->watches_ != nullptr) self->End(self->last_refusal_);
+    });
   }
 
   void End(const absl::Status& error) { stream_->Finish(EndOfWatches(stream_->context(), error)); }

@@ -39,4 +39,5 @@ etcdd_library(
     etcdd_snap
   PRIVATE_DEPENDS
     etcdd_apply_wire
+    etcdd_auth
     etcdd_proto)

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "server/auth/auth_store.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
@@ -75,10 +76,9 @@ VersionsByUrls AskVersions(const std::vector<membership::Member>& others, Timeou
   return versions;
 }
 
-bool AnyRunsEtcd37(const VersionsByUrls& versions) {
-  return std::ranges::any_of(versions, [](const auto& one) {
-    return !one.second.is_etcdd &&
-           membership::ParseVersion(one.second.release) == membership::kOwnLevel;
+bool AnyRunsEtcd(const VersionsByUrls& versions, membership::Version level) {
+  return std::ranges::any_of(versions, [level](const auto& one) {
+    return !one.second.is_etcdd && membership::ParseVersion(one.second.release) == level;
   });
 }
 
@@ -107,11 +107,11 @@ absl::Status CheckQuorumWithoutOldVoters(const membership::Cluster& cluster,
 // What to do with this member when FindRunningRelease refuses the others. They may be the quorum,
 // so neither remedy stops them then.
 constexpr char kIfNotConverted[] =
-    "Nothing was converted, so start etcd on this member again; only if most members run etcdd "
-    "already, stop the remaining etcd instead";
+    "Nothing was converted. Start etcd on this member again. If most members run etcdd already, "
+    "stop the remaining members of etcd instead";
 constexpr char kIfConverted[] =
-    "This member's data is converted already: while the members of etcd have a quorum, replace it "
-    "with a new member of etcd; otherwise stop them, and convert their data too";
+    "This member's data is converted already. If the members of etcd have a quorum, replace this "
+    "member with a new member of etcd. Otherwise stop them, and convert their data too";
 
 absl::StatusOr<std::optional<membership::Release>> WithRemedy(
     absl::StatusOr<std::optional<membership::Release>> running, const char* remedy) {
@@ -162,6 +162,28 @@ absl::Status LeaveEtcd34(base::FileSystem& fs, const DataDir& dir) {
   if (membership::ParseVersion(named) != membership::kEtcd34) return absl::OkStatus();
   ETCDD_RETURN_IF_ERROR(NoteLogOfEtcd(fs, dir));
   return SetClusterRelease(fs, dir, "");
+}
+
+// `must_assume`: authentication is on, and no member has said which patch wrote the data. An old
+// one is assumed then, because the wrong choice of a new one would stop clients.
+std::optional<membership::ReplacedEtcd> StatedOrAssumed(const Config& config,
+                                                        const membership::Cluster& cluster,
+                                                        bool must_assume) {
+  using Source = membership::ReplacedEtcd::Source;
+  if (const auto stated = membership::ParseExactRelease(config.replaced_etcd_release)) {
+    return {{*stated, Source::kStated}};
+  }
+  // A cluster of etcdd has no such version, except 3.6 after its downgrade.
+  const auto version = membership::ParseVersion(cluster.version());
+  const bool is_of_etcd = version == membership::kEtcd34 || version == membership::kEtcd35 ||
+                          (version == membership::kEtcd36 && !cluster.had_downgrade());
+  if (!must_assume || !is_of_etcd || !cluster.replaced_etcd().empty()) return std::nullopt;
+  ETCDD_LOG(kWarn,
+            "no running member tells the patch release of etcd, so member list, lease keepalive "
+            "and status requests may need no login, as with its old patches; to decide that, set "
+            "--replaced-etcd-release",
+            {{"cluster-version", cluster.version()}});
+  return {{{*version, 0}, Source::kAssumed}};
 }
 
 }  // namespace
@@ -243,9 +265,10 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
   return running.has_value() && running->level != membership::kOwnLevel ? running : writer;
 }
 
-absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
-    Host& host, const Config& config, const Bootstrapped& member, const mvcc::View& storage,
-    const std::optional<membership::Release>& taken_over, bool is_forced) {
+absl::StatusOr<FoundReleases> ReleaseAtStart(Host& host, const Config& config,
+                                             const Bootstrapped& member, const mvcc::View& storage,
+                                             const std::optional<membership::Release>& taken_over,
+                                             bool is_forced) {
   base::FileSystem& fs = host.fs();
   const DataDir dir(config.data_dir, config.wal_dir);
   // Not before the bootstrap, which takes the others out of the log.
@@ -267,7 +290,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   const auto others = is_forced ? std::vector<membership::Member>() : OthersOf(cluster, config);
   const VersionsByUrls versions = AskVersions(others, config.timeouts(), peers);
   ETCDD_RETURN_IF_ERROR(CheckQuorumWithoutOldVoters(cluster, others, versions));
-  const bool meets_etcd = AnyRunsEtcd37(versions);
+  const bool meets_etcd = AnyRunsEtcd(versions, membership::kOwnLevel);
   // A note in the log would come behind all that etcd has written while this member was away.
   if (meets_etcd && !release.has_value() && !cluster.met_etcd() && cluster.feature_level() == 0) {
     release = membership::NewestRelease(membership::kOwnLevel);
@@ -279,7 +302,14 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
               "and votes, but never leads",
               {{"tested-etcd-version", kTestedEtcd34}});
   }
-  return release;
+  // A restored cluster follows the newest patch without having run it, and tells that to its peers.
+  const bool is_seen =
+      release.has_value() && (membership::IsLenient(*release) || (taken_over && !is_restored) ||
+                              AnyRunsEtcd(versions, release->level));
+  if (is_seen) return FoundReleases{release, {{*release, membership::ReplacedEtcd::Source::kSeen}}};
+  ETCDD_ASSIGN_OR_RETURN(const bool has_auth, auth::IsEnabledIn(storage));
+  const bool is_untold = is_restored || !release.has_value();
+  return FoundReleases{release, StatedOrAssumed(config, cluster, is_untold && has_auth)};
 }
 
 }  // namespace etcdd::server

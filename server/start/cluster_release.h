@@ -11,6 +11,7 @@
 #include "server/base/file_system.h"
 #include "server/membership/cluster.h"
 #include "server/membership/etcd_release.h"
+#include "server/membership/replaced_etcd.h"
 #include "server/start/host.h"
 #include "server/start/join.h"
 
@@ -44,11 +45,17 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
     const Config& config, const membership::Cluster& cluster, bool restored, PeerScope peers,
     WaitForOthers wait);
 
+struct FoundReleases {
+  std::optional<membership::Release> joined;  // the result of ReleaseToFollow
+  std::optional<membership::ReplacedEtcd> replaced;
+};
+
 // Calls ReleaseToFollow once the member's log is open. `taken_over` is the result of
 // ReleaseToTakeOver at this start. `is_forced`: a failover has just removed the other members.
 // Requires: this process has locked the data directory.
-absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
-    Host& host, const Config& config, const Bootstrapped& member, const mvcc::View& storage,
-    const std::optional<membership::Release>& taken_over, bool is_forced);
+absl::StatusOr<FoundReleases> ReleaseAtStart(Host& host, const Config& config,
+                                             const Bootstrapped& member, const mvcc::View& storage,
+                                             const std::optional<membership::Release>& taken_over,
+                                             bool is_forced);
 
 }  // namespace etcdd::server

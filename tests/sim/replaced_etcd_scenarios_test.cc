@@ -40,7 +40,23 @@ TEST_F(ReplacedEtcdScenario, ItOutlivesItsMemberAndComesWithAnImage) {
   EXPECT_GT(probe("image received"), 0);
   for (SimMember* const each : sim_->cluster().Active()) Crash(each, CrashKind::kPowerOff);
   Finish();
-  EXPECT_EQ(AllRecords(), Records{"3.5.16"});
+  EXPECT_EQ(AllRecords(), Records{"3.5.16 stated"});
+}
+
+TEST_F(ReplacedEtcdScenario, AMemberThatMissedACorrectionDoesNotUndoIt) {
+  Start(3);
+  SimMember* const told = Follower(0);
+  SimMember* const absent = Follower(1);
+  RestartWith(told, "3.5.16");
+  RunFor(absl::Seconds(10));
+  RestartWith(absent, "");
+  RunFor(absl::Seconds(10));
+  Crash(absent);
+  RestartWith(told, "3.5.33");
+  RunFor(absl::Seconds(10));
+  Restart(absent);
+  Finish();
+  EXPECT_EQ(AllRecords(), Records{"3.5.33 stated"});
 }
 
 // At each moment from the proposals to their commit.

@@ -198,7 +198,7 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
     command->add_flag(
         "--ignore-unreachable", flags->options.ignores_unreachable,
         "Without a quorum, start members although a machine does not answer. Check first "
-        "that it has not failed over");
+        "that it has not failed over. With --back, start etcd on the machines that answer");
   }
   restore.get_option("--ignore-unreachable")->needs(aborts);
   cluster::AddMachineCommand(top, run);

@@ -270,9 +270,10 @@ absl::Status WriteFailover(Host& host, const Config& config, StoppedMember membe
   ETCDD_ASSIGN_OR_RETURN(const std::optional<Damage> note, ReadDamageNote(fs, dir));
   if (note.has_value() && note->removed) ETCDD_RETURN_IF_ERROR(RemoveDamageNote(fs, dir));
   ETCDD_RETURN_IF_ERROR(RenewBootstrapId(host, dir, log, OriginAfter(config, *record)));
-  ETCDD_ASSIGN_OR_RETURN(member.server.joined_release,
+  ETCDD_ASSIGN_OR_RETURN(const FoundReleases releases,
                          ReleaseAtStart(host, config, log, *member.backend->NewView(), std::nullopt,
                                         /*is_forced=*/true));
+  member.server.joined_release = releases.joined;
   if (record->bump_revisions > 0) {
     if (record->last_revision == 0) {
       ETCDD_ASSIGN_OR_RETURN(record->last_revision,

@@ -13,7 +13,6 @@
 #include "server/base/status_macros.h"
 #include "server/member/cluster/removal_context.h"
 #include "server/membership/peer_identity.h"
-#include "server/membership/replaced_etcd.h"
 
 namespace etcdd::server {
 namespace {
@@ -126,8 +125,8 @@ void Members::NoteEtcd(bool beside_etcd) {
       (beside_etcd || membership::SharesLogWithEtcd(cluster, options_.joined_release));
   // A snapshot from etcd lacks the record. The entries of etcd 3.4 have no place for it.
   const bool lacks_record =
-      cluster.replaced_etcd().empty() && level > membership::kEtcd34 &&
-      membership::ReplacedEtcd(cluster, options_.joined_release, options_.stated_release);
+      level > membership::kEtcd34 && options_.replaced_etcd.has_value() &&
+      membership::Overrules({*options_.replaced_etcd, /*is_copy=*/true}, cluster);
   if (!meets_etcd && !lacks_record) return;
   noting_etcd_ = true;
   parts_.member->Propose(apply::RequestKind::kClusterMemberAttrSet,
@@ -143,10 +142,8 @@ std::string Members::OwnAttributes() const {
     request.mutable_member_attributes()->add_client_urls(url);
   }
   // At each start, for the members that ran etcd or etcdd 1.5.0 when it was recorded.
-  const auto replaced =
-      membership::ReplacedEtcd(*parts_.cluster, options_.joined_release, options_.stated_release);
-  return request.SerializeAsString().append(replaced ? membership::ReplacedEtcdField(*replaced)
-                                                     : "");
+  const auto claim = membership::ClaimOf(*parts_.cluster, options_.replaced_etcd);
+  return request.SerializeAsString().append(claim ? membership::ReplacedEtcdField(*claim) : "");
 }
 
 // --- Proposing -----------------------------------------------------------------------------------

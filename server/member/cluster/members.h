@@ -27,6 +27,7 @@
 #include "server/membership/cluster.h"
 #include "server/membership/etcd_release.h"
 #include "server/membership/reconfig_check.h"
+#include "server/membership/replaced_etcd.h"
 #include "server/metrics/server_metrics.h"
 
 namespace etcdd::server {
@@ -51,8 +52,8 @@ class Members {
     bool strict_reconfig_check = true;
     absl::Duration tick_interval;
     absl::Duration request_timeout;
-    std::optional<membership::Release> joined_release = std::nullopt;  // as EtcdServerOptions
-    std::optional<membership::Release> stated_release = std::nullopt;  // likewise
+    std::optional<membership::Release> joined_release = std::nullopt;      // as EtcdServerOptions
+    std::optional<membership::ReplacedEtcd> replaced_etcd = std::nullopt;  // likewise
     uint64_t learners_max = 1;
     bool keeps_removed_out = false;  // as Cluster::KeepsOut
   };

@@ -96,9 +96,36 @@ class ClientsWithoutLoginTest(MixedCase, DoctorCase, ArchiveTest):
         self.assertEqual(lists_members(self.from_file(self.restore_file())), {True})
 
     def test_a_cluster_from_a_strict_etcd_stays_strict(self):
-        cluster = self.migrated("3.5.33")
+        cluster = self.migrated("3.5.33", "--replaced-etcd-release=3.5.16")  # an outdated setting
+        restored = self.from_file(self.save(cluster.members[0], "early", *_AS_ROOT))
         self.finish(cluster)
-        self.assertEqual(lists_members(*cluster.members), {False})
+        self.assertEqual(lists_members(restored, *cluster.members), {False})
+
+    def stopped_etcd(self, release, has_auth=True):
+        old = self.started(1, kind=kind_of(release)).members[0]
+        if has_auth:
+            logins.turn_on(self.clients[old], "app")
+        snapshot = self.save(old, f"of-{time.monotonic_ns()}", *(_AS_ROOT if has_auth else ()))
+        self.assertEqual(old.terminate(), 0)
+        return old, snapshot
+
+    def test_an_unknown_patch_counts_as_an_old_one_until_it_is_stated(self):
+        old, snapshot = self.stopped_etcd("3.5.33")
+        for m in self.heir(old).start(), self.from_file(snapshot):
+            self.assertIn("--replaced-etcd-release", m.log_text())
+            self.restart(m)
+            self.assertEqual(lists_members(m), {True})
+            self.assertIn("--replaced-etcd-release", str(self.doctor(m, *_AS_ROOT)["member_notes"]))
+            self.restart(m, "--replaced-etcd-release=3.5.33")
+            self.assertEqual(lists_members(m), {False})
+
+    def test_nothing_is_assumed_of_an_etcd_without_authentication(self):
+        old, _ = self.stopped_etcd("3.5.16", has_auth=False)
+        m = self.heir(old).start()
+        self.renew(m)
+        logins.turn_on(self.clients[m])
+        self.restart(m)
+        self.assertEqual(lists_members(m), {False})
 
     def test_members_of_the_previous_release_learn_it_later(self):
         cluster = self.started(3, *self.ticks,
@@ -112,14 +139,7 @@ class ClientsWithoutLoginTest(MixedCase, DoctorCase, ArchiveTest):
         self.until("all know it", lambda: lists_members(*cluster.members) == {True})
 
     def test_doctor_names_who_relies_on_it_and_who_is_locked_out_by_its_end(self):
-        old = self.started(1, kind=kind_of("3.5.16")).members[0]
-        logins.turn_on(self.clients[old], "app")
-        self.assertEqual(old.terminate(), 0)
-        m = self.heir(old).start()
-        self.assertIn("--replaced-etcd-release", m.log_text())
-        self.assertEqual(lists_members(m), {False})
-
-        self.restart(m, "--replaced-etcd-release=3.5.16")
+        m = self.heir(self.stopped_etcd("3.5.16")[0]).start()
         self.assertEqual(lists_members(m), {True})
         notes = " ".join(self.is_silent(m, *_AS_ROOT)["member_notes"])
         self.assertIn(f"127.0.0.1 ({_AGENT}) sent MemberList", notes)
@@ -131,10 +151,11 @@ class ClientsWithoutLoginTest(MixedCase, DoctorCase, ArchiveTest):
             return self.doctor(m, *_AS_ROOT)
         self.until("a note", lambda: "has sent MemberList" in str(after_a_try()["member_notes"]))
         self.assertEqual(names(after_a_try()), [])
+        self.assertIn("Some clients are refused", after_a_try()["summary"])
         self.assertTrue(post(m, "auth/authenticate", {"name": "app", "password": logins.PASSWORD}))
         condition, = self.until("a condition", lambda: after_a_try()["conditions"])
         self.assertEqual(condition["name"], "client_refused")
-        self.assertRegex(condition["detail"], f"{_AGENT}.*MemberList.*--allow-etcd34-clients")
+        self.assertRegex(condition["detail"], f"{_AGENT}.*MemberList.*remove --allow-replaced-etcd")
 
 
 if __name__ == "__main__":

@@ -230,7 +230,7 @@ class EtcdClusterTest(case.ProcessesTest):
         etcds[0].kill()
         heir = self.member("--take-over-etcd-data", data_dir=etcds[0].data_dir)
         self.assertEqual(heir.run_to_end(), 1)
-        self.assertIn("start etcd on this member again", heir.log_text())
+        self.assertIn("Start etcd on this member again", heir.log_text())
         etcds[0].start()  # its directory was not converted
 
     def use_as(self, ours, etcd):

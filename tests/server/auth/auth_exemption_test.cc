@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
-#include "server/membership/etcd_release.h"
+#include "server/membership/replaced_etcd.h"
 #include "tests/server/auth/auth_service_fixture.h"
 
 namespace etcdd::server {
@@ -22,8 +22,8 @@ class AuthExemptionTest : public AuthServiceTest {
     AddUser("alice", {{"r", authpb::Permission::READ, "b"}});
     EnableAuth();
   }
-  void RestartWith(const char* stated_release) {
-    member_.options.stated_release = membership::ParseExactRelease(stated_release);
+  void RestartWith(const char* found) {
+    member_.options.replaced_etcd = membership::ParseRecord(found);
     Restart();
   }
   bool KeepsAlive() {
@@ -64,15 +64,15 @@ class AuthExemptionTest : public AuthServiceTest {
 
 TEST_F(AuthExemptionTest, ANewClusterAndOneFromAStrictEtcdHaveNone) {
   EXPECT_EQ(WithoutLogin(), "");
-  RestartWith("3.5.28");
+  RestartWith("3.5.28 seen");
   EXPECT_EQ(WithoutLogin(), "");
-  RestartWith("3.5.16");
+  RestartWith("3.5.16 stated");
   EXPECT_EQ(WithoutLogin(), "") << "the record stands";
   EXPECT_EQ(Notes(), "");
 }
 
 TEST_F(AuthExemptionTest, ItOutlivesTheFlagUntilTheOperatorEndsIt) {
-  RestartWith("3.5.27");
+  RestartWith("3.5.27 stated");
   RestartWith("");
   EXPECT_EQ(WithoutLogin(), "MemberList Status LeaseKeepAlive");
   member_.options.allow_replaced_etcd_clients = false;
@@ -81,13 +81,24 @@ TEST_F(AuthExemptionTest, ItOutlivesTheFlagUntilTheOperatorEndsIt) {
   EXPECT_EQ(Notes(), "");
 }
 
+TEST_F(AuthExemptionTest, TheOperatorCorrectsAnAssumptionAndAWrongRelease) {
+  RestartWith("3.5.0 assumed");
+  EXPECT_EQ(WithoutLogin(), "MemberList Status LeaseKeepAlive");
+  EXPECT_THAT(Notes(), HasSubstr("--replaced-etcd-release"));
+  RestartWith("3.5.33 stated");
+  EXPECT_EQ(WithoutLogin(), "");
+  RestartWith("3.5.16 stated");
+  EXPECT_EQ(WithoutLogin(), "MemberList Status LeaseKeepAlive");
+  EXPECT_THAT(Notes(), Not(HasSubstr("--replaced-etcd-release")));
+}
+
 TEST_F(AuthExemptionTest, Etcd36RefusedTheStatus) {
-  RestartWith("3.6.8");
+  RestartWith("3.6.8 stated");
   EXPECT_EQ(WithoutLogin(), "MemberList LeaseKeepAlive");
 }
 
 TEST_F(AuthExemptionTest, TheReportNamesOnlyTheClientsThatRelyOnIt) {
-  RestartWith("3.4.23");
+  RestartWith("3.4.23 stated");
   rpc::FakeHeaders headers = As("alice");
   headers.metadata["user-agent"] = "Patroni";
   ASSERT_TRUE(Call("Cluster/MemberList", etcdserverpb::MemberListRequest(), headers).ok());
@@ -103,6 +114,7 @@ TEST_F(AuthExemptionTest, RefusalsOfAllKindsOfCallsAreCounted) {
   EXPECT_THAT(Notes(), HasSubstr("has sent LeaseKeepAlive 5 times"));
   EXPECT_THAT(DetailAfter([this] { Put("alice", "b").IgnoreError(); }),
               HasSubstr("alice at test has sent Put 5 times"));
+  AddUser("bob", {});
   EXPECT_THAT(DetailAfter([this] { LogIn("alice", "old").IgnoreError(); }),
               HasSubstr("alice at test has sent Authenticate 5 times"));
   EXPECT_THAT(DetailAfter([this] { KeepsAlive(); }), HasSubstr("has sent LeaseKeepAlive"));

@@ -196,6 +196,15 @@ TEST_F(FullMemberWatchTest, WatchesAreRefusedForWantOfMemory) {
   // Who may not watch hears of that, and nothing of the member.
   Create(stream, "d");
   ExpectRefused(Last(stream, created + 2), kDenied);
+
+  const auto single = OpenWatch("alice");  // as through the gateway
+  Create(single, "a");
+  single->HalfClose();
+  member_.Run();
+  EXPECT_FALSE(single->status.has_value()) << "its client would ask again at once";
+  member_.clock.AdvanceBy(absl::Seconds(1));
+  member_.Run();
+  EXPECT_TRUE(absl::IsResourceExhausted(single->status.value_or(absl::OkStatus())));
 }
 
 TEST_F(AuthWatchTest, RangeStreamNeedsItsRange) {  // KV-067

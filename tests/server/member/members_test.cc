@@ -212,19 +212,20 @@ TEST_F(MembersTest, ItSaysOnceInTheLogThatEtcdIsThere) {
 }
 
 TEST_F(MembersTest, ItNamesTheReplacedEtcdUntilThatIsRecorded) {
-  const membership::Release release{membership::kEtcd35, 16};
+  const membership::ReplacedEtcdClaim claim = {membership::ParseRecord("3.5.16 seen").value()};
   Members members({&strand_, &clock_, &cluster_, &network_, &metrics_, &core_},
                   {.name = "m1",
                    .client_urls = {},
                    .tick_interval = absl::Milliseconds(100),
                    .request_timeout = absl::Seconds(5),
-                   .joined_release = release});
+                   .joined_release = claim.replaced.release,
+                   .replaced_etcd = claim.replaced});
   members.Publish([] {});
-  EXPECT_EQ(membership::ReplacedEtcdIn(core_.proposals.at(0).body), release);
+  EXPECT_EQ(membership::ReplacedEtcdIn(core_.proposals.at(0).body), claim);
   core_.Take().done(absl::OkStatus(), {});
   members.NoteEtcd(/*beside_etcd=*/true);  // as after a snapshot from etcd
-  EXPECT_EQ(membership::ReplacedEtcdIn(core_.proposals.at(0).body), release);
-  cluster_.SetReplacedEtcd("3.5.16", *batch_);
+  EXPECT_EQ(membership::ReplacedEtcdIn(core_.proposals.at(0).body), claim);
+  cluster_.SetReplacedEtcd("3.5.16 seen", *batch_);
   core_.Take().done(absl::OkStatus(), {});
   members.NoteEtcd(/*beside_etcd=*/true);
   EXPECT_TRUE(core_.proposals.empty());

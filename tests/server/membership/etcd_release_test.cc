@@ -55,13 +55,30 @@ TEST_F(EtcdReleaseTest, PatchedReleasesExemptNoMethod) {
   }
 }
 
-TEST_F(EtcdReleaseTest, TheReplacedEtcdIsRecordedOrFoundOrStated) {
-  const Release stated{kEtcd36, 2};
-  EXPECT_EQ(ReplacedEtcd(cluster_, NewestRelease(kEtcd36), std::nullopt), std::nullopt);
-  EXPECT_EQ(ReplacedEtcd(cluster_, NewestRelease(kEtcd36), stated), stated) << "as in a restore";
-  EXPECT_EQ(ReplacedEtcd(cluster_, lenient_, stated), lenient_);
-  cluster_.SetReplacedEtcd("3.6.9", *batch_);
-  EXPECT_EQ(ReplacedEtcd(cluster_, lenient_, stated), (Release{kEtcd36, 9}));
+TEST_F(EtcdReleaseTest, TheBestSourceOfTheReplacedEtcdCountsAndThenTheLastFinding) {
+  const auto overrules = [this](const char* text, bool is_copy = false) {
+    const ReplacedEtcdClaim claim = {ParseRecord(text).value(), is_copy};
+    EXPECT_EQ(ReplacedEtcdIn(ReplacedEtcdField(claim)), claim);
+    return Overrules(claim, cluster_);
+  };
+  EXPECT_TRUE(overrules("3.5.0 assumed", /*is_copy=*/true));
+  cluster_.SetReplacedEtcd("3.5.16 stated", *batch_);
+  EXPECT_FALSE(overrules("3.5.0 assumed"));
+  EXPECT_FALSE(overrules("3.5.16 stated"));
+  EXPECT_TRUE(overrules("3.5.33 stated"));
+  EXPECT_FALSE(overrules("3.5.33 stated", /*is_copy=*/true));
+  EXPECT_TRUE(overrules("3.5.33 seen", /*is_copy=*/true));
+}
+
+TEST_F(EtcdReleaseTest, AMemberClaimsWhatItHasFoundOrElseCopiesTheRecord) {
+  const ReplacedEtcd stated = ParseRecord("3.5.16 stated").value();
+  const ReplacedEtcd seen = ParseRecord("3.5.33 seen").value();
+  EXPECT_EQ(ClaimOf(cluster_, std::nullopt), std::nullopt);
+  EXPECT_EQ(ClaimOf(cluster_, stated), ReplacedEtcdClaim{stated});
+  EXPECT_EQ(KnownReplacedEtcd(cluster_, stated), stated);
+  cluster_.SetReplacedEtcd(RecordText(seen), *batch_);
+  EXPECT_EQ(ClaimOf(cluster_, stated), (ReplacedEtcdClaim{seen, /*is_copy=*/true}));
+  EXPECT_EQ(KnownReplacedEtcd(cluster_, stated), seen);
 }
 
 TEST_F(EtcdReleaseTest, TheOldPartOfALogHasOldRules) {

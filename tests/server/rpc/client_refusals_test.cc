@@ -25,20 +25,25 @@ class ClientRefusalsTest : public ::testing::Test {
   void Refuse(const CallerFacts& caller, const std::string& method, RefusalReason reason,
               int times = 5, absl::Duration interval = absl::Seconds(5)) {
     for (int i = 0; i < times; ++i) {
-      refusals_.OnRefusal(caller, MethodAt("/etcdserverpb." + method), reason, now_ += interval);
+      refusals_.OnRefusal(caller, sent_, MethodAt("/etcdserverpb." + method), reason,
+                          now_ += interval);
     }
   }
-  void LogIn(const CallerFacts& caller) { refusals_.OnLogin(caller, now_ += absl::Seconds(1)); }
+  void LogIn(const CallerFacts& caller) {
+    refusals_.OnLogin(caller, sent_, now_ += absl::Seconds(1));
+  }
   // Empty: there is no condition.
   std::string Detail() const {
     base::Conditions found;
-    refusals_.Report(now_, &found);
+    refusals_.Report(now_, has_ended_exemption_, &found);
     return found.empty() ? "" : found.at(0).detail;
   }
-  std::string Note() const { return refusals_.NoteOnStrangers(now_); }
+  std::string Note() const { return refusals_.NoteOnStrangers(now_, has_ended_exemption_); }
 
   ClientRefusals refusals_;
   absl::Duration now_;
+  ClientRefusals::Credentials sent_ = {"token", 7};
+  bool has_ended_exemption_ = false;
 };
 
 TEST_F(ClientRefusalsTest, AUserWithoutPermissionIsAConditionUntilItStops) {
@@ -58,16 +63,27 @@ TEST_F(ClientRefusalsTest, AUserWithoutPermissionIsAConditionUntilItStops) {
 TEST_F(ClientRefusalsTest, ABurstAndRareRefusalsAreNothing) {
   Refuse(kApp, "KV/Put", kNoPermission, 1000, absl::Milliseconds(1));
   EXPECT_EQ(Detail() + Note(), "");
-  Refuse(kApp, "KV/Put", kNoPermission, 100, ClientRefusals::kPause);
+  Refuse(kApp, "KV/Put", kNoPermission, 100, ClientRefusals::kGapMax);
   EXPECT_EQ(Detail() + Note(), "");
+}
+
+TEST_F(ClientRefusalsTest, AJobThatIsRefusedEveryFewMinutesIsAConditionBetweenItsRuns) {
+  Refuse(kApp, "KV/Put", kNoPermission, 5, absl::Minutes(5));
+  now_ += absl::Minutes(5);
+  EXPECT_THAT(Detail(), HasSubstr("Put 5 times in 20m"));
+  now_ += absl::Minutes(5);
+  EXPECT_EQ(Detail(), "");
 }
 
 TEST_F(ClientRefusalsTest, AClientThatHasWorkedAndIsLockedOutIsACondition) {
   LogIn(kApp);
   Refuse(kAppWithoutLogin, "Cluster/MemberList", kNoLogin);
   EXPECT_THAT(Detail(), AllOf(HasSubstr("MemberList"), HasSubstr("--allow-etcd34-clients")));
+  has_ended_exemption_ = true;
+  EXPECT_THAT(Detail(), HasSubstr("remove --allow-replaced-etcd-clients=false"));
   LogIn(kApp);
   EXPECT_EQ(Detail(), "");
+  ++sent_.auth_revision;  // a new password
   Refuse(kApp, "Auth/Authenticate", kWrongPassword);
   EXPECT_THAT(Detail(), AllOf(HasSubstr("app at"), HasSubstr("wrong user or password")));
 }
@@ -102,6 +118,16 @@ TEST_F(ClientRefusalsTest, AStrangerBehindTheAddressOfAWorkingClientGetsOnlyANot
     EXPECT_EQ(Detail(), "");
   }
   EXPECT_THAT(Note(), HasSubstr("has sent Range"));
+}
+
+TEST_F(ClientRefusalsTest, AStrangerBehindTheAddressOfAnIdleClientGetsOnlyANote) {
+  LogIn(kApp);
+  sent_.token = "invented";
+  Refuse(kAppWithoutLogin, "KV/Put", kNoLogin, 5, absl::Seconds(3));
+  Refuse(kAppWithoutLogin, "KV/Range", kDeadToken, 5, absl::Seconds(3));
+  Refuse(kApp, "Auth/Authenticate", kWrongPassword, 5, absl::Seconds(3));
+  EXPECT_EQ(Detail(), "");
+  EXPECT_THAT(Note(), AllOf(HasSubstr("Put"), HasSubstr("Range"), HasSubstr("Authenticate")));
 }
 
 TEST_F(ClientRefusalsTest, ManyStrangersDisplaceNobodyAndFitIntoAReport) {

@@ -113,6 +113,7 @@ class FakeStream final : public Stream {
 
   // What the client does.
   void Receive(std::string_view message) { events_.on_message(message); }
+  void HalfClose() { events_.on_half_close(); }
   void SetWritable(bool writable) {
     writable_ = writable;
     if (writable) events_.on_writable();

@@ -155,12 +155,12 @@ TEST_F(ClusterReleaseTest, NoRefusalOfTheOthersStopsTheirQuorum) {
     const auto never = [] { return false; };
     const std::string before(
         ReleaseToTakeOver(config_, cluster_, false, InAnyCluster(peers), never).status().message());
-    EXPECT_THAT(before, HasSubstr("Nothing was converted, so start etcd on this member again"));
+    EXPECT_THAT(before, HasSubstr("Nothing was converted. Start etcd on this member again"));
     const std::string after(
         ReleaseToFollow(fs_, config_, cluster_, true, InAnyCluster(peers), never)
             .status()
             .message());
-    EXPECT_THAT(after, HasSubstr("while the members of etcd have a quorum, replace it"));
+    EXPECT_THAT(after, HasSubstr("If the members of etcd have a quorum, replace this"));
     for (const char* wrong : {"all members of etcd", "--take-over-etcd-data", "backup"}) {
       EXPECT_THAT(before + after, Not(HasSubstr(wrong)));
     }

@@ -302,6 +302,14 @@ TEST(SwitchPlanTest, AMemberThatHasLeftGetsItsVoteBackWhileSshDoesNotReachAnothe
   EXPECT_TRUE(left.data == Data::kOfEtcd && left.Votes()) << three.runs().history();
 }
 
+TEST(SwitchPlanTest, AMemberThatHasLeftAndWasStartedByHandStopsAgain) {
+  SwitchSimulation three(1, 3);
+  ASSERT_EQ(three.Apply({}).action, Action::kDone);
+  three.At(1).phase = Stage::kLeft;
+  three.At(1).left_id = three.At(1).id;
+  EXPECT_EQ(three.Apply({.goal = Goal::kEtcd}).action, Action::kDone) << three.runs().history();
+}
+
 // Machine 2 dies when the others have come as far as `first` and `second`.
 void LoseMachineInFullStop(SwitchSimulation& three, Stage first, Stage second) {
   for (const auto& [number, stage] : {std::pair(0U, first), {1U, second}, {2U, Stage::kStopped}}) {
@@ -338,6 +346,15 @@ TEST(SwitchPlanTest, AMachineThatDiesInAFullStopLeavesAWayToAServingCluster) {
     three.Apply(each.works);
     EXPECT_TRUE(three.cluster().HasQuorum()) << three.runs().history();
   }
+}
+
+TEST(SwitchPlanTest, AFullStopThatGoesOnBesideAQuorumSavesANewSnapshotAndWarns) {
+  SwitchSimulation three(1, 3);
+  LoseMachineInFullStop(three, Stage::kPrepared, Stage::kPrepared);
+  three.At(2).Boot();
+  const Step first = NextStep(three.cluster().Read({}, true), {.downtime = true});
+  EXPECT_EQ(first.action, Action::kSnapshot);
+  EXPECT_TRUE(absl::StrContains(first.text, "Only a snapshot leads back")) << first.text;
 }
 
 TEST(SwitchPlanTest, ThePlanSaysWhenOnlyASnapshotLeadsBack) {

@@ -53,7 +53,7 @@ class Applier {
 
   absl::Status Run() {
     absl::Status result = TakeSteps();
-    if (failed_conversion_.empty() || !CanAllResumeEtcd()) return result;
+    if (!has_failed_switch_ || !CanAllResumeEtcd()) return result;
     // No member can go on alone, so the cluster returns to etcd.
     allows_.goal = Goal::kEtcd;
     taken_.clear();
@@ -297,7 +297,13 @@ class Applier {
     if (!taken_.insert(KeyOf(step)).second) {
       return absl::FailedPreconditionError(kNoEffect + step.text);
     }
-    if (step.action > kRestart) return Switch(step, host, reading);
+    if (step.action > kRestart) {
+      absl::Status done = Switch(step, host, reading);
+      // After a lost connection the step may still be running.
+      has_failed_switch_ |=
+          step.action >= kStopServers && step.action <= kSwitch && absl::IsFailedPrecondition(done);
+      return done;
+    }
     if (step.action == kTakeRevocations) return fleet_.TakeRevocations(host);
     if (step.action == kRevoke) {
       // A disk that hangs must not delay the other machines for long.
@@ -328,7 +334,6 @@ class Applier {
     }
     if (converts && !host.is_uncompared) ETCDD_RETURN_IF_ERROR(Call(host, {"record_uncompared"}));
     absl::Status done = TakeSwitchStep(step.action, options_, reading, host);
-    if (converts && absl::IsFailedPrecondition(done)) failed_conversion_ = step.peer_url;
     has_snapshot_ |= step.action == kSnapshot;
     has_finished_ |= step.action == kFinish;
     return done;
@@ -480,8 +485,12 @@ class Applier {
       return m.stage == Stage::kSwitched && taken_.contains({Action::kSwitch, m.peer_url, false});
     };
     if (std::ranges::any_of(reading.facts.machines, has_switched) && !has_finished_) {
-      Say("To go back to etcd, run this command with --back. To make the switch final, use "
-          "--finish");
+      const bool can_go_back = NextStep(reading.facts, {.goal = Goal::kEtcd}).IsChange();
+      Say(absl::StrCat(can_go_back ? "To go back to etcd, run this command with --back. " : "",
+                       "To make the switch final, use --finish"));
+    }
+    if (std::ranges::any_of(reading.hosts, &Host::is_uncompared)) {  // only in a dry run
+      result = "The members' data has yet to be compared. All other steps are done";
     }
     Say(has_changed_ ? result : result + ". Nothing was changed");
     return absl::OkStatus();
@@ -507,7 +516,7 @@ class Applier {
   // For the switch from etcd.
   bool has_snapshot_ = false;
   bool has_finished_ = false;
-  std::string failed_conversion_;  // the peer URL of that member
+  bool has_failed_switch_ = false;
   bool is_approved_ = false;       // the steps only undo approved ones
 };
 

@@ -197,8 +197,9 @@ void AddClusterCommands(CLI::App& app, const std::string& form,
     command->add_flag("--yes", flags->options.yes, kYesHelp);
     command->add_flag(
         "--ignore-unreachable", flags->options.ignores_unreachable,
-        "Without a quorum, start members although a machine does not answer. Check first "
-        "that it has not failed over. With --back, start etcd on the machines that answer");
+        absl::StrCat("Without a quorum, start members although a machine does not answer. Check ",
+                     "first that it has not failed over",
+                     command == &apply ? ". With --back, start etcd on the other machines" : ""));
   }
   restore.get_option("--ignore-unreachable")->needs(aborts);
   cluster::AddMachineCommand(top, run);

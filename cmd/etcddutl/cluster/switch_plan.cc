@@ -15,6 +15,7 @@ namespace {
 constexpr char kWithSnapshot[] = "Roll back with a snapshot instead: see docs/migration.md";
 constexpr char kNoWayBack[] = ". Only a snapshot leads back to etcd";
 constexpr char kStopClients[] = ". Stop the clients first";
+constexpr char kBackToEtcd[] = ". To start etcd again on the others, add --back";
 constexpr int kVotersToGoBackMin = 3;
 
 bool HasDataOfEtcdd(const Machine& m) { return m.HasEtcdd() && m.has_data; }
@@ -159,8 +160,7 @@ class SwitchPlanner {
   // No member may convert while another still runs etcd.
   MaybeStep AllAtOnce() const {
     if (MaybeStep step = UnlessAllAreReached(); step.has_value() && !HaveAllStopped()) {
-      if (Find(members_, IsSwitching) != nullptr)
-        step->text += ". To start etcd again on the others, add --back";
+      if (Find(members_, IsSwitching) != nullptr) step->text += kBackToEtcd;
       return step;
     }
     const Machine* const running = At({Stage::kEtcd, Stage::kPrepared, Stage::kStopping});
@@ -178,7 +178,16 @@ class SwitchPlanner {
     const std::string cause = "all members must switch at once, because " + facts_.full_stop_cause;
     // Some members are stopped, so the others cannot be expected to serve.
     if (Find(members_, IsSwitching) != nullptr) {
-      return Prepare().value_or(WithDowntime(step, cause));
+      if (MaybeStep first = Prepare()) {
+        if (first->action == Action::kRefuse) first->text += kBackToEtcd;
+        return first;
+      }
+      // If they still do, they may have taken writes for days since an interrupted run.
+      const bool serves = facts_.has_quorum && Find(members_, &Machine::serves) != nullptr;
+      MaybeStep first = serves && allows_.downtime ? Snapshot() : std::nullopt;
+      if (!first.has_value()) return WithDowntime(step, cause);
+      absl::StrAppend(&first->text, kStopClients, kNoWayBack);
+      return first;
     }
     if (!allows_.downtime) return WithDowntime(step, cause + kStopClients);
     if (MaybeStep first = Prepare()) return first;
@@ -209,7 +218,9 @@ class SwitchPlanner {
                     : "undo the removal of " + removed->name + " with `etcddutl init add`, ",
                 "and repeat the command");
     }
-    if (m->stage == Stage::kLeaving) return Leave(*m);
+    // The operator may have started it again, for the sake of the quorum.
+    if (m->stage == Stage::kLeaving || (m->stage == Stage::kLeft && IsRunning(*m)))
+      return Leave(*m);
     if (m->stage == Stage::kLeft) {
       return Do(Action::kRemove, *m, "Remove ", m->name, " from the cluster");
     }
@@ -270,7 +281,13 @@ class SwitchPlanner {
       return Do(Action::kStopServers, *m, "Stop etcdd on ", m->name);
     }
     if (const Machine* m = At({Stage::kStopped})) return Resume(*m);
-    if (const MaybeStep step = UnlessAllAreReached()) return *step;
+    if (MaybeStep step = UnlessAllAreReached()) {
+      const auto is_not_back = [](const Machine& m) { return m.IsReached() && !RunsEtcd(m); };
+      if (Find(members_, RunsEtcd) != nullptr && Find(members_, is_not_back) == nullptr) {
+        step->text += ". The other machines have started etcd. When it answers, repeat the command";
+      }
+      return *step;
+    }
     if (const MaybeStep step = UnlessAllCanGoBack()) return *step;
     if (const MaybeStep step = UnlessEtcdRuns()) return *step;
     const Machine* const next = At({Stage::kSwitched});

@@ -154,7 +154,7 @@ absl::Status MemberSwitch::Resume() {
 }
 
 absl::Status MemberSwitch::Leave(uint64_t member) {
-  ETCDD_RETURN_IF_ERROR(Expect({Phase::kSwitched, Phase::kLeaving}));
+  ETCDD_RETURN_IF_ERROR(Expect({Phase::kSwitched, Phase::kLeaving, Phase::kLeft}));
   if (record_.phase == Phase::kSwitched) record_.left_member = member;
   ETCDD_RETURN_IF_ERROR(Enter(Phase::kLeaving));
   ETCDD_RETURN_IF_ERROR(machine_.services->Block(kEtcddUnit));

@@ -19,6 +19,7 @@ import urllib.request
 import psycopg2
 
 import member
+import newer_patroni
 
 # Seconds: a primary that is gone is replaced once its lease has run out.
 LEASE_SECONDS = 10
@@ -48,9 +49,14 @@ def give(folder):
 class Node:
     """One PostgreSQL and the Patroni that runs it. `store`: the section `etcd3` of its settings."""
 
-    def __init__(self, name, store, scope):
+    def __init__(self, name, store, scope, is_patroni_4=False):
         self.name = name
         self.scratch = tempfile.mkdtemp(prefix="etcdd-patroni-")
+        self.programs, self.environment = "/usr/bin", None
+        if is_patroni_4:  # a copy, because the user postgres may be unable to reach the checkout
+            usr = shutil.copytree(newer_patroni.root() / "usr", f"{self.scratch}/usr", True)
+            self.programs = f"{usr}/bin"
+            self.environment = {**os.environ, "PYTHONPATH": f"{usr}/lib/python3/dist-packages"}
         self.port = member.free_port()
         self.rest_port = member.free_port()
         self.process = None
@@ -89,8 +95,8 @@ class Node:
     def start(self):
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                ["/usr/bin/patroni", self.settings], cwd=self.scratch, stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log, start_new_session=True, **_user())
+                [f"{self.programs}/patroni", self.settings], cwd=self.scratch, env=self.environment,
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, **_user())
         return self
 
     def reload(self, **store):
@@ -182,9 +188,9 @@ class Node:
 
     def control(self, *arguments):
         """patronictl, which talks to etcd by itself; returns what it prints."""
-        ended = subprocess.run(["/usr/bin/patronictl", "-c", self.settings, *arguments],
+        ended = subprocess.run([f"{self.programs}/patronictl", "-c", self.settings, *arguments],
                                capture_output=True, text=True, timeout=PATIENCE_SECONDS,
-                               check=False)
+                               check=False, env=self.environment)
         if ended.returncode != 0:
             raise AssertionError(f"patronictl {arguments}: {ended.stdout}{ended.stderr}")
         return ended.stdout

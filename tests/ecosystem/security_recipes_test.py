@@ -2,7 +2,6 @@
 Debian 13, etcd's Go client (in etcdctl), and python-etcd3. Each follows one key with a watch. It
 must go on following, or report an error."""
 
-import functools
 import itertools
 import json
 import os
@@ -20,27 +19,10 @@ ground.need_packages("openssl", "patroni", "python3-etcd3")
 import certificates  # noqa: E402
 import followers  # noqa: E402
 import mixed_case  # noqa: E402
+import newer_patroni  # noqa: E402
 from case import ProcessesTest  # noqa: E402
 
-ROOT = Path(__file__).resolve().parents[2]
-DOWNLOAD = """import debian_archive, pathlib, sys
-print(debian_archive.Archive(pathlib.Path(sys.argv[1]), "amd64").download(["patroni"])["patroni"])
-"""
 PASSWORD = {"username": "app", "password": "old"}
-
-
-@functools.cache
-def newer_patroni():
-    """The folder with the modules of Debian 13's Patroni, which run on Debian 12 as well."""
-    folder = ROOT / "build/ecosystem/patroni-trixie"
-    if not folder.exists():
-        folder.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=folder.parent) as scratch:
-            package = subprocess.check_output([sys.executable, "-Bc", DOWNLOAD, f"{scratch}/apt"],
-                                              cwd=ROOT / "packaging", text=True).strip()
-            subprocess.run(["dpkg-deb", "-x", package, f"{scratch}/new"], check=True)
-            Path(scratch, "new").rename(folder)
-    return folder / "usr/lib/python3/dist-packages"
 
 
 class Follower:
@@ -131,7 +113,7 @@ class SecurityRecipesTest(ProcessesTest):
         user = ["--user={username}:{password}".format(**login)] if login else []
         command = {"Go": (*self.etcdctl_as(certificate), *user, "watch", "--rev=1", followers.KEY),
                    "python-etcd3": (*script, "python-etcd3")}.get(name, (*script, "patroni"))
-        modules = str(newer_patroni()) if name == "Patroni 4" else ""
+        modules = newer_patroni.modules() if name == "Patroni 4" else ""
         made = Follower(name, self.scratch, settings, *command, PYTHONPATH=modules)
         self.addCleanup(made.stop)
         return made

@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import itertools
+import re
 import shutil
 import tempfile
 import time
@@ -11,6 +12,7 @@ import grpc
 import psycopg2
 
 import api
+import evidence
 import logins
 import polling
 import postgres
@@ -68,9 +70,11 @@ class Patroni:
         if bed.setup.demands_client_certificates:
             store |= {"cert": f"{folder}/client.crt", "key": f"{folder}/client.key"}
         scope = f"test-{time.monotonic_ns()}"
-        self._nodes = [postgres.Node(name, store, scope) for name in ("one", "two")]
+        self._nodes = [postgres.Node(name, store, scope, bed.setup.has_patroni_4)
+                       for name in ("one", "two")]
         for node in self._nodes:
             cleanups.callback(node.stop)
+            evidence.note(lambda node=node: f"{node.name}:\n{node.log()[-50_000:]}")
         self._nodes[0].start()
         self._until("a primary", lambda: self._nodes[0].sql("CREATE TABLE kept (i int)") == [])
         self._nodes[1].start()
@@ -103,7 +107,8 @@ class Patroni:
     def switch_over(self):
         """patronictl is a new client, so this also shows that a Patroni can still start."""
         primary, replica = self._await_roles()
-        self._until("the replica is listed", lambda: primary.control("list").count("running") == 2)
+        self._until("the replica is listed",
+                    lambda: len(re.findall("running|streaming", primary.control("list"))) == 2)
         primary.control("switchover", "--leader", primary.name, "--candidate", replica.name,
                         "--force")
         self._until(f"{replica.name} is the primary", lambda: replica.role() == "master")

@@ -44,6 +44,8 @@ class Setup:
     demands_client_certificates: bool = False
     has_peer_ca: bool = False  # otherwise one CA signs all certificates
     is_data_on_mount_point: bool = False
+    # Beside a patched etcd, Patroni 3.0 does not survive the restart of a member.
+    has_patroni_4: bool = False
 
     def program(self):
         return image.run(image.ROOT / "tests/e2e/build_etcd.sh", self.release)
@@ -113,6 +115,8 @@ class Yaml(Setup):
 _DISABLE = "\nsystemctl disable etcd"
 _DEBIAN = Variables(data_dir="/var/lib/etcd/default", pki="/etc/etcd/pki", user="etcd",
                     install=FROM_DEBIAN_13.format(package="etcd-server") + _DISABLE)
+_YAML = Yaml(data_dir="/var/lib/etcd", pki="/etc/etcd/ssl", user="root", release="3.5.33",
+             demands_client_certificates=True, has_patroni_4=True)
 SETUPS = {
     "debian": _DEBIAN,
     "debian-3.4": dataclasses.replace(
@@ -121,6 +125,7 @@ SETUPS = {
     "tarball": Flags(data_dir="/data/etcd", pki="/etc/ssl/etcd", user="etcd", release="3.6.4",
                      install="useradd --system etcd", demands_client_certificates=True,
                      has_peer_ca=True, is_data_on_mount_point=True),
-    "yaml": Yaml(data_dir="/var/lib/etcd", pki="/etc/etcd/ssl", user="root", release="3.7.4",
-                 demands_client_certificates=True),
+    "yaml": _YAML,
+    # Patroni 4.0 cannot read the keepalive errors of this etcd, so a restart may demote it.
+    "yaml-3.7": dataclasses.replace(_YAML, release="3.7.4"),
 }

@@ -45,6 +45,7 @@ class GatewayContext : public CallOrStream {
     return request_.Find(name);
   }
   std::string_view peer() const override { return request_.peer; }
+  bool is_tls() const override { return request_.is_tls; }
   base::MemoryOwner* memory_owner() const override { return request_.owner.get(); }
   absl::Duration deadline() const override { return deadline_; }
 

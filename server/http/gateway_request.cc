@@ -46,6 +46,7 @@ std::optional<std::string_view> GatewayRequest::Find(std::string_view name) cons
 absl::StatusOr<GatewayRequest> ReadGatewayHeaders(const net::Http1Request& request) {
   GatewayRequest out;
   out.peer = request.remote;
+  out.is_tls = request.tls;
   out.owner = request.owner;
   if (const auto text = request.header("grpc-timeout"); !text.empty()) {
     ETCDD_ASSIGN_OR_RETURN(const absl::Duration timeout, ReadTimeout(text));

@@ -21,6 +21,7 @@ struct GatewayRequest {
   std::vector<std::pair<std::string, std::string>> metadata;  // names in lower case
   absl::Duration timeout = absl::InfiniteDuration();
   std::string peer;
+  bool is_tls = false;
   std::shared_ptr<base::MemoryOwner> owner;
 
   // First value, if any.

@@ -50,7 +50,9 @@ EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory
   options.lease_checkpoint = config.features.lease_checkpoint;
   options.write_window = config.features.write_window;
   options.bcrypt_cost = auth::EffectiveBcryptCost(config.bcrypt_cost);
-  options.client_cert_auth = config.client_tls.client_cert_auth;
+  // With certificates from --auto-tls, no client is asked for one.
+  options.client_cert_auth = config.client_tls.client_cert_auth &&
+                             !(config.client_tls.auto_tls && config.client_tls.cert_file.empty());
   options.allow_etcd34_clients = config.allow_etcd34_clients;
   options.allow_replaced_etcd_clients = config.allow_replaced_etcd_clients;
   options.memory = memory;

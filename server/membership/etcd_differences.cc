@@ -32,6 +32,12 @@ void AddStricterChecks(const Release& release, std::vector<std::string>* sentenc
         release.level < kEtcd36 ? "MoveLeader, " : "", "and an Alarm that raises or disarms.");
     add("these requests now need permission to read the keys of the leases: LeaseLeases",
         shows_keys ? ", and a LeaseTimeToLive that asks for the keys." : ".");
+  } else {
+    add("a client certificate without a common name now serves as a login only to list the members "
+        "and to ask for the status.");
+    add("a member forgets the login tokens when it restarts, as etcd does. Patroni 3.0 then "
+        "demotes "
+        "its primary, unless etcdd has ETCD_ALLOW_ETCD34_CLIENTS=true.");
   }
   if (!ChecksPutsOfTxn(release)) {
     add("a Txn now needs permission for all that it touches: in nested ones, and by the prev_kv "

@@ -31,6 +31,18 @@ bool IsHealthProbe(const Call& call, const absl::Status& status) {
   return range && range->range_end.empty() && (range->key == "health" || range->key == "a");
 }
 
+// The certificate of a gateway's request is not its caller's word on who he is.
+bool TakesCertificate(const server::LocalMember& server, const CallContext& call) {
+  return server.options().client_cert_auth && !call.metadata("grpcgateway-accept").has_value();
+}
+
+// AUTH-049. Patroni lists the members in this way before it logs in.
+bool IsCertificateEnough(const server::LocalMember& server, const CallContext& call,
+                         const Method& method) {
+  return call.is_tls() && TakesCertificate(server, call) && TokenOf(call).empty() &&
+         (method.name() == "MemberList" || method.name() == "Status");
+}
+
 bool IsUser(const auth::AuthStore& store, const auth::AuthInfo& who) {
   return store.PasswordStamp(who.username) != 0;
 }
@@ -41,9 +53,10 @@ std::string NoteOnExemptMethods(const membership::ReplacedEtcd& replaced) {
       membership::MethodList(membership::MethodsWithoutLogin(replaced.release)),
       " need no login, as with ", is_assumed ? "old patches of " : "", "the replaced etcd ",
       membership::ShortText(replaced.release.level), ". ",
-      is_assumed ? "Its patch is not known: state it with --replaced-etcd-release. " : "",
       "Patroni needs that at each of its starts. If no client does, end it with "
-      "--allow-replaced-etcd-clients=false (docs/security.md, \"Requests without a login\").");
+      "--allow-replaced-etcd-clients=false (docs/security.md, \"Requests without a login\").",
+      is_assumed ? " The patch of that etcd is not known: state it with --replaced-etcd-release."
+                 : "");
 }
 
 }  // namespace
@@ -75,10 +88,8 @@ absl::StatusOr<auth::AuthInfo> Authorizer::Identify(CallContext& call) const {
   if (!auth_->enabled()) return auth::AuthInfo();
   const std::string_view token = TokenOf(call);
   if (!token.empty()) return auth_->Identify(token, &call.admission().login);
-  // The certificate of a gateway's request is not its caller's word on who he is.
-  const bool has_certificate =
-      server_->options().client_cert_auth && !call.metadata("grpcgateway-accept").has_value();
-  const std::string_view name = has_certificate ? call.certificate_common_name() : "";
+  const std::string_view name =
+      TakesCertificate(*server_, call) ? call.certificate_common_name() : "";
   if (name.empty()) return auth::AuthInfo();
   return auth::AuthInfo{std::string(name), auth_->revision()};
 }
@@ -101,7 +112,8 @@ absl::Status Authorizer::Check(CallContext& call, const Method& method,
   absl::Status may;
   if (auth_->enabled()) may = CheckPermission(*server_, method, who, request);
   Record(call, std::move(who)).IgnoreError();  // `may` has it where it matters
-  if (may.ok() || !IsExempt(method)) return may;
+  if (may.ok() || IsCertificateEnough(*server_, call, method)) return absl::OkStatus();
+  if (!IsExempt(method)) return may;
   // A client whose login this member has yet to apply does not rely on the exemption.
   if (ReasonOfRefusal(may).has_value() && !IsTokenAhead(call)) {
     refusals_.OnExemption(FactsOf(call), method, server_->clock().Monotonic());
@@ -136,7 +148,7 @@ bool Authorizer::IsExempt(const Method& method) const {
 
 void Authorizer::CountLogin(const CallContext& call) const {
   if (!IsUser(*auth_, call.admission().who)) return;
-  refusals_.OnLogin(FactsOf(call), {TokenOf(call), auth_->revision()},
+  refusals_.OnLogin(FactsOf(call), {TokenOf(call), call.admission().who.revision},
                     server_->clock().Monotonic());
 }
 

@@ -145,6 +145,7 @@ class CallContext {
   virtual bool is_grpc() const { return false; }
   // Remote address as text, "127.0.0.1:41234".
   virtual std::string_view peer() const = 0;
+  virtual bool is_tls() const { return false; }
   // Common name of the client's verified TLS certificate; empty without one.
   virtual std::string_view certificate_common_name() const { return {}; }
   // Who holds the memory of this request; valid while it lives. Null: the member itself.

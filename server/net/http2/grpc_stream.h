@@ -214,6 +214,7 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
     return head_->Find(name);
   }
   std::string_view peer() const override { return peer_->address; }
+  bool is_tls() const override { return peer_->tls; }
   std::string_view certificate_common_name() const override {
     return peer_->certificate_common_name;
   }

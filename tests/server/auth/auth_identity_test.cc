@@ -144,6 +144,27 @@ TEST_F(AuthIdentityTest, ACertificateNamesItsUser) {  // AUTH-047, AUTH-048
   EXPECT_THAT(LogIn("machine", "x"), Fails(ErrorId::kNoPasswordUser));  // ERR-010
 }
 
+TEST_F(AuthIdentityTest, ACertificateWithoutANameListsTheMembersAndAsksForTheStatus) {  // AUTH-049
+  EnableAuth();
+  const auto lists = [this](const rpc::FakeHeaders& headers) {
+    return Call("Cluster/MemberList", etcdserverpb::MemberListRequest(), headers).ok();
+  };
+  rpc::FakeHeaders headers;
+  EXPECT_FALSE(lists(headers)) << "a port without TLS";
+  headers.is_tls = true;
+  EXPECT_TRUE(lists(headers));
+  EXPECT_TRUE(Call("Maintenance/Status", etcdserverpb::StatusRequest(), headers).ok());
+  EXPECT_THAT(GetA(headers), Fails(ErrorId::kUserEmpty));
+  for (const char* name : {"token", "grpcgateway-accept"}) {
+    headers.metadata = {{name, "any"}};
+    EXPECT_FALSE(lists(headers)) << name;
+  }
+  headers.metadata.clear();
+  member_.options.client_cert_auth = false;
+  Restart();
+  EXPECT_FALSE(lists(headers));
+}
+
 TEST_F(AuthIdentityTest, ACertificateThatWasNotAskedForNamesNobody) {
   Stop();
   member_.options.client_cert_auth = false;

@@ -19,6 +19,7 @@ namespace etcdd::rpc {
 struct FakeHeaders {
   std::map<std::string, std::string, std::less<>> metadata;
   std::string common_name;
+  bool is_tls = false;
 
   std::optional<std::string_view> Find(std::string_view name) const {
     const auto found = metadata.find(name);
@@ -36,6 +37,7 @@ class FakeCall final : public Call {
   std::optional<std::string_view> metadata(std::string_view name) const override {
     return headers.Find(name);
   }
+  bool is_tls() const override { return headers.is_tls; }
   std::string_view certificate_common_name() const override { return headers.common_name; }
   std::string_view peer() const override { return "test"; }
   absl::Duration deadline() const override { return absl::InfiniteDuration(); }
@@ -85,6 +87,7 @@ class FakeStream final : public Stream {
   std::optional<std::string_view> metadata(std::string_view name) const override {
     return headers.Find(name);
   }
+  bool is_tls() const override { return headers.is_tls; }
   std::string_view certificate_common_name() const override { return headers.common_name; }
   std::string_view peer() const override { return "test"; }
   absl::Duration deadline() const override { return absl::InfiniteDuration(); }

@@ -42,13 +42,14 @@ std::optional<ReplacedEtcd> ParseRecord(std::string_view text) {
 bool Overrules(const ReplacedEtcdClaim& claim, const Cluster& cluster) {
   const std::optional<ReplacedEtcd> record = ParseRecord(cluster.replaced_etcd());
   if (!record.has_value() || claim.replaced.source > record->source) return true;
-  return claim.replaced.source == record->source && !claim.is_copy && claim.replaced != *record;
+  return claim.replaced.source == record->source && !claim.is_copy && claim.replaced != *record &&
+         record->source != ReplacedEtcd::Source::kAssumed;
 }
 
 std::optional<ReplacedEtcdClaim> ClaimOf(const Cluster& cluster,
                                          std::optional<ReplacedEtcd> found) {
   const std::optional<ReplacedEtcd> record = ParseRecord(cluster.replaced_etcd());
-  if (found.has_value() && (!record.has_value() || found->source >= record->source)) {
+  if (found.has_value() && (found == record || Overrules({*found}, cluster))) {
     return ReplacedEtcdClaim{*found};
   }
   if (!record.has_value()) return std::nullopt;

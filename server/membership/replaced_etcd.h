@@ -20,7 +20,7 @@ namespace etcdd::membership {
 struct ReplacedEtcd {
   // In rising order of trust.
   enum class Source : uint8_t {
-    kAssumed,  // only the minor version is known, and the patch is 0
+    kAssumed,  // only the minor version is certain
     kStated,   // by the operator
     kSeen,     // in the answer of a running member
   };
@@ -41,7 +41,8 @@ struct ReplacedEtcdClaim {
   friend bool operator==(const ReplacedEtcdClaim&, const ReplacedEtcdClaim&) = default;
 };
 
-// Whether the claim takes the place of the record. Among equal sources, the last finding counts.
+// Whether the claim takes the place of the record. Among equal sources the last finding counts,
+// but the first assumption: only the first members have seen the data as etcd left it.
 bool Overrules(const ReplacedEtcdClaim& claim, const Cluster& cluster);
 // The claim of a member that has `found` this at its start.
 std::optional<ReplacedEtcdClaim> ClaimOf(const Cluster& cluster, std::optional<ReplacedEtcd> found);

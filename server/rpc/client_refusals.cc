@@ -151,7 +151,13 @@ void ClientRefusals::OnRefusal(const CallerFacts& caller, const Credentials& cre
   const CallerFacts shown = {is_known ? caller.user : "", caller.address, caller.user_agent};
   Row& row = UseRow(is_known ? known_ : strangers_, shown, method, reason);
   row.login = std::move(login);
-  if (HasRecovered(row)) row.since_login = {};
+  const size_t token_hash = HashOf(credentials.token);
+  if (HasRecovered(row)) {
+    row.since_login = {};
+    // The tokens of a client that works expire all the time.
+    if (reason == RefusalReason::kDeadToken && row.token_hash != token_hash) row.all = {};
+  }
+  row.token_hash = token_hash;
   row.all.Add(now);
   row.since_login.Add(now);
 }
@@ -191,11 +197,8 @@ std::string ClientRefusals::NoteOnStrangers(absl::Duration now, bool has_ended_e
   std::vector<std::string> clients;
   for (const Table* table : {&known_, &strangers_}) {
     for (const auto& [key, row] : table->rows()) {
-      const bool is_locked_out = IsLockedOut(row, now);
-      if (table == &known_ && is_locked_out) continue;
-      // A stranger may share the address of a client that works. But the tokens of such a client
-      // expire all the time.
-      if (row.reason == RefusalReason::kDeadToken ? is_locked_out : row.all.Repeats(now)) {
+      // A stranger may share the address of a client that works.
+      if (row.all.Repeats(now) && (table == &strangers_ || !IsLockedOut(row, now))) {
         clients.push_back(Describe(row, has_ended_exemption));
       }
     }
@@ -208,9 +211,9 @@ std::string ClientRefusals::NoteOnStrangers(absl::Duration now, bool has_ended_e
 std::string ClientRefusals::NoteOnExemptions(absl::Duration now) const {
   std::vector<std::string> clients;
   for (const auto& [key, row] : exempted_.rows()) {
-    clients.push_back(absl::StrCat(ClientText(row.client), " sent ",
-                                   std::string(row.method->name()), " ",
-                                   WholeSeconds(now - row.all.last), " ago"));
+    clients.push_back(
+        absl::StrCat(ClientText(row.client), " sent ", std::string(row.method->name()), " ",
+                     WholeSeconds(std::max(now - row.all.last, absl::Seconds(1))), " ago"));
   }
   if (clients.empty()) return "";
   return absl::StrCat(

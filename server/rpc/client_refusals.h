@@ -45,7 +45,7 @@ class ClientRefusals {
   // What a request was judged by.
   struct Credentials {
     std::string_view token;
-    uint64_t auth_revision = 0;  // the member's
+    uint64_t auth_revision = 0;  // at that moment
   };
 
   // The caller has proved that it is this user.
@@ -84,6 +84,7 @@ class ClientRefusals {
     std::string login;   // its key in logins_
     const Method* method = nullptr;
     RefusalReason reason = RefusalReason::kNoLogin;
+    size_t token_hash = 0;
     Series all;
     Series since_login;
   };

@@ -29,7 +29,10 @@ bool IsLoginError(const absl::Status& status) {
 }
 
 bool IsGoClientOrProxy(const CallContext& client) {
-  return client.is_grpc() && client.metadata(base::kClientVersionKey).has_value();
+  if (!client.is_grpc()) return false;
+  // A program with its own interceptor, such as etcd's proxy, sends no version.
+  return client.metadata(base::kClientVersionKey).has_value() ||
+         client.metadata("user-agent").value_or("").find("grpc-go/") != std::string_view::npos;
 }
 
 }  // namespace

@@ -23,6 +23,8 @@
 namespace etcdd::server {
 namespace {
 
+using Source = membership::ReplacedEtcd::Source;
+
 // `text` is "3.6.17", or "3.6" for its newest patches.
 std::optional<membership::Release> ReleaseNamedBy(const std::string& text) {
   const auto level = membership::ParseVersion(text);
@@ -164,26 +166,29 @@ absl::Status LeaveEtcd34(base::FileSystem& fs, const DataDir& dir) {
   return SetClusterRelease(fs, dir, "");
 }
 
-// `must_assume`: authentication is on, and no member has said which patch wrote the data. An old
-// one is assumed then, because the wrong choice of a new one would stop clients.
-std::optional<membership::ReplacedEtcd> StatedOrAssumed(const Config& config,
-                                                        const membership::Cluster& cluster,
-                                                        bool must_assume) {
-  using Source = membership::ReplacedEtcd::Source;
-  if (const auto stated = membership::ParseExactRelease(config.replaced_etcd_release)) {
-    return {{*stated, Source::kStated}};
-  }
-  // A cluster of etcdd has no such version, except 3.6 after its downgrade.
+// For data whose patch release no member has told. The wrong choice of a new patch would stop
+// clients. nullopt: it is not etcd's, or no client can need an old patch.
+absl::StatusOr<std::optional<membership::Release>> AssumeOldPatch(
+    base::FileSystem& fs, const DataDir& dir, const Bootstrapped& member,
+    const membership::Cluster& cluster, const mvcc::View& storage) {
   const auto version = membership::ParseVersion(cluster.version());
-  const bool is_of_etcd = version == membership::kEtcd34 || version == membership::kEtcd35 ||
-                          (version == membership::kEtcd36 && !cluster.had_downgrade());
-  if (!must_assume || !is_of_etcd || !cluster.replaced_etcd().empty()) return std::nullopt;
+  if (!version.has_value() || *version < membership::kEtcd34 || *version >= membership::kOwnLevel) {
+    return std::nullopt;
+  }
+  // A cluster of etcdd has 3.6 after its own downgrade.
+  if (*version == membership::kEtcd36 && cluster.had_downgrade()) {
+    const uint64_t last = member.storage->LastIndex();
+    ETCDD_ASSIGN_OR_RETURN(const uint64_t last_of_etcd, EtcdLogEnd(fs, dir, last));
+    if (last_of_etcd != last) return std::nullopt;
+  }
+  ETCDD_ASSIGN_OR_RETURN(const bool has_auth, auth::IsEnabledIn(storage));
+  if (!has_auth) return std::nullopt;
   ETCDD_LOG(kWarn,
             "no running member tells the patch release of etcd, so member list, lease keepalive "
             "and status requests may need no login, as with its old patches; to decide that, set "
             "--replaced-etcd-release",
             {{"cluster-version", cluster.version()}});
-  return {{{*version, 0}, Source::kAssumed}};
+  return membership::Release{*version, 0};
 }
 
 }  // namespace
@@ -303,13 +308,21 @@ absl::StatusOr<FoundReleases> ReleaseAtStart(Host& host, const Config& config,
               {{"tested-etcd-version", kTestedEtcd34}});
   }
   // A restored cluster follows the newest patch without having run it, and tells that to its peers.
-  const bool is_seen =
-      release.has_value() && (membership::IsLenient(*release) || (taken_over && !is_restored) ||
-                              AnyRunsEtcd(versions, release->level));
-  if (is_seen) return FoundReleases{release, {{*release, membership::ReplacedEtcd::Source::kSeen}}};
-  ETCDD_ASSIGN_OR_RETURN(const bool has_auth, auth::IsEnabledIn(storage));
-  const bool is_untold = is_restored || !release.has_value();
-  return FoundReleases{release, StatedOrAssumed(config, cluster, is_untold && has_auth)};
+  if (release.has_value() && (membership::IsLenient(*release) || (taken_over && !is_restored) ||
+                              AnyRunsEtcd(versions, release->level))) {
+    return FoundReleases{release, {{*release, Source::kSeen}}};
+  }
+  if (const auto stated = membership::ParseExactRelease(config.replaced_etcd_release)) {
+    return FoundReleases{release, {{*stated, Source::kStated}}};
+  }
+  std::optional<membership::Release> assumed;
+  if (cluster.replaced_etcd().empty() && (is_restored || !release.has_value())) {
+    ETCDD_ASSIGN_OR_RETURN(assumed, AssumeOldPatch(fs, dir, member, cluster, storage));
+  }
+  // Without a record, a restore of this cluster would assume an old patch.
+  if (!assumed.has_value()) assumed = release;
+  if (!assumed.has_value()) return FoundReleases{};
+  return FoundReleases{release, {{*assumed, Source::kAssumed}}};
 }
 
 }  // namespace etcdd::server

@@ -105,6 +105,7 @@ absl::StatusOr<std::unique_ptr<bolt::FileView>> FindDatabase(base::FileSystem& f
 std::string WaysWithoutLog(const DataDir& dir) {
   return absl::StrCat(
       "the other members have a quorum, replace this member (docs/membership.md). Otherwise "
+      "recover from a member whose WAL is whole. If there is none, the last writes may be lost: "
       "restore ",
       dir.EtcdDbFile(), " as a snapshot file, with etcddutl's --skip-hash-check (",
       server::kPageOnRestoring, ")");

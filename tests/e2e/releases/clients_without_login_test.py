@@ -120,12 +120,13 @@ class ClientsWithoutLoginTest(MixedCase, DoctorCase, ArchiveTest):
             self.assertEqual(lists_members(m), {False})
 
     def test_nothing_is_assumed_of_an_etcd_without_authentication(self):
-        old, _ = self.stopped_etcd("3.5.16", has_auth=False)
-        m = self.heir(old).start()
-        self.renew(m)
-        logins.turn_on(self.clients[m])
-        self.restart(m)
-        self.assertEqual(lists_members(m), {False})
+        old, snapshot = self.stopped_etcd("3.5.16", has_auth=False)
+        for m in self.heir(old).start(), self.from_file(snapshot):
+            self.renew(m)
+            logins.turn_on(self.clients[m])
+            self.restart(m)
+            restored = self.from_file(self.save(m, f"of-{time.monotonic_ns()}", *_AS_ROOT))
+            self.assertEqual(lists_members(m, restored), {False})
 
     def test_members_of_the_previous_release_learn_it_later(self):
         cluster = self.started(3, *self.ticks,

@@ -215,6 +215,18 @@ class LostLoginTest(ProxyTest):
                 self.assertIn(INVALID_TOKEN[1], stream.read()["cancel_reason"], road)
                 stream.stream.send(WATCH)
 
+    def test_so_does_a_go_client_that_sends_no_version(self):
+        self.start()
+        channel = grpc.insecure_channel(self.roads["gRPC"][1],
+                                        [("grpc.primary_user_agent", "grpc-go/1.59.0")])
+        self.addCleanup(channel.close)
+        stream = api.Stream(channel.stream_stream(
+            "/etcdserverpb.Watch/Watch", api.serialized, api.message("WatchResponse").FromString),
+            timeout=SECONDS)
+        for _ in range(3):
+            stream.send(WATCH)
+            self.assertIn(NO_USER[1], next(stream).cancel_reason)
+
     def test_watches_outlive_their_token(self):
         self.start("--auth-token-ttl=2")
         streams = self.running("Watch")

@@ -89,7 +89,9 @@ TEST_F(ClientRefusalsTest, AClientThatHasWorkedAndIsLockedOutIsACondition) {
 }
 
 TEST_F(ClientRefusalsTest, TokensThatExpireAndAreRenewedAreNothing) {
+  std::string token;
   for (int i = 0; i < 20; ++i) {
+    sent_.token = token = absl::StrCat("token", i);
     LogIn(kApp);
     Refuse(kAppWithoutLogin, "KV/Range", kDeadToken, 1);
     EXPECT_EQ(Detail() + Note(), "");
@@ -115,9 +117,10 @@ TEST_F(ClientRefusalsTest, AStrangerBehindTheAddressOfAWorkingClientGetsOnlyANot
   for (int i = 0; i < 20; ++i) {
     LogIn(kApp);
     Refuse(kAppWithoutLogin, "KV/Range", kNoLogin, 100, absl::Milliseconds(50));
+    Refuse(kAppWithoutLogin, "KV/Put", kDeadToken, 1);
     EXPECT_EQ(Detail(), "");
   }
-  EXPECT_THAT(Note(), HasSubstr("has sent Range"));
+  EXPECT_THAT(Note(), AllOf(HasSubstr("has sent Range"), HasSubstr("has sent Put")));
 }
 
 TEST_F(ClientRefusalsTest, AStrangerBehindTheAddressOfAnIdleClientGetsOnlyANote) {

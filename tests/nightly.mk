@@ -3,7 +3,8 @@
 # nightly-NAME, unless it has a recipe of its own here.
 
 PROCESS_PARTS = api cluster operator storage ageing garbage recovery doctor memory speed seeds etcd \
-                incidents-1 incidents-2 robustness containers switch
+                incidents-1 incidents-2 robustness containers switch switch-links switch-stops \
+                adopted
 # Their tests build their own Go programs, and run one at a time.
 ECOSYSTEM_PARTS = ecosystem control-plane chart kubernetes-etcdd kubernetes-etcd
 SIMULATOR_PARTS = simulators stories planted

@@ -62,7 +62,7 @@ class SwitchFaultsTest(SwitchCase):
             self.clients.await_writes()
             command.send("KILL")
             self.bed.desk.mend_link()
-        self.at_each_step("yaml-3.7", cut)
+        self.at_each_step("yaml", cut)
 
     def test_a_cut_link_of_a_member(self):
         def cut(command, machine):

@@ -44,7 +44,6 @@ class Setup:
     demands_client_certificates: bool = False
     has_peer_ca: bool = False  # otherwise one CA signs all certificates
     is_data_on_mount_point: bool = False
-    # Beside a patched etcd, Patroni 3.0 does not survive the restart of a member.
     has_patroni_4: bool = False
 
     def program(self):
@@ -101,13 +100,18 @@ class Yaml(Setup):
         def line(key, value):
             return f"{key}: {value if value == 'true' else json.dumps(value)}\n"
 
-        rest = settings | {"enable-grpc-gateway": "true"}  # Patroni uses it
+        # Patroni uses the gateway. A patched etcd refuses a keepalive whose simple token a restart
+        # has ended, and Patroni then demotes its primary. A signed token outlives the restart.
+        jwt_key = f"{self.pki}/jwt.key"
+        rest = settings | {"enable-grpc-gateway": "true",
+                           "auth-token": f"jwt,priv-key={jwt_key},sign-method=HS256,ttl=10h"}
         sections = ""
         for section, prefix in ("client", ""), ("peer", "peer-"):
             sections += f"{section}-transport-security:\n" + "".join(
                 "  " + line(key, rest.pop(prefix + key))
                 for key in self._TLS_KEYS if prefix + key in rest)
         return {self._PATH: "".join(line(*pair) for pair in rest.items()) + sections,
+                jwt_key: "the secret of this test, which all members share\n",
                 _UNIT_FILE: _UNIT.format(user="", arguments=f"--config-file {self._PATH}")}
 
 
@@ -115,8 +119,6 @@ class Yaml(Setup):
 _DISABLE = "\nsystemctl disable etcd"
 _DEBIAN = Variables(data_dir="/var/lib/etcd/default", pki="/etc/etcd/pki", user="etcd",
                     install=FROM_DEBIAN_13.format(package="etcd-server") + _DISABLE)
-_YAML = Yaml(data_dir="/var/lib/etcd", pki="/etc/etcd/ssl", user="root", release="3.5.33",
-             demands_client_certificates=True, has_patroni_4=True)
 SETUPS = {
     "debian": _DEBIAN,
     "debian-3.4": dataclasses.replace(
@@ -125,7 +127,6 @@ SETUPS = {
     "tarball": Flags(data_dir="/data/etcd", pki="/etc/ssl/etcd", user="etcd", release="3.6.4",
                      install="useradd --system etcd", demands_client_certificates=True,
                      has_peer_ca=True, is_data_on_mount_point=True),
-    "yaml": _YAML,
-    # Patroni 4.0 cannot read the keepalive errors of this etcd, so a restart may demote it.
-    "yaml-3.7": dataclasses.replace(_YAML, release="3.7.4"),
+    "yaml": Yaml(data_dir="/var/lib/etcd", pki="/etc/etcd/ssl", user="root", release="3.7.4",
+                 demands_client_certificates=True, has_patroni_4=True),
 }

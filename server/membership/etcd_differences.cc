@@ -33,12 +33,11 @@ void AddStricterChecks(const Release& release, std::vector<std::string>* sentenc
     add("these requests now need permission to read the keys of the leases: LeaseLeases",
         shows_keys ? ", and a LeaseTimeToLive that asks for the keys." : ".");
   } else {
-    add("a client certificate without a common name now serves as a login only to list the members "
-        "and to ask for the status.");
-    add("a member forgets the login tokens when it restarts, as etcd does. Patroni 3.0 then "
-        "demotes "
-        "its primary, unless etcdd has ETCD_ALLOW_ETCD34_CLIENTS=true.");
+    add("the switch ends all simple login tokens, as any restart does. Patroni up to 4.0.7 then "
+        "demotes its primary, unless you first give etcdd ETCD_ALLOW_ETCD34_CLIENTS=true.");
   }
+  add("a client certificate without a common name now serves as a login only to list the members "
+      "and to ask for the status.");
   if (!ChecksPutsOfTxn(release)) {
     add("a Txn now needs permission for all that it touches: in nested ones, and by the prev_kv "
         "or the lease of a put.");

@@ -42,8 +42,12 @@ std::optional<ReplacedEtcd> ParseRecord(std::string_view text) {
 bool Overrules(const ReplacedEtcdClaim& claim, const Cluster& cluster) {
   const std::optional<ReplacedEtcd> record = ParseRecord(cluster.replaced_etcd());
   if (!record.has_value() || claim.replaced.source > record->source) return true;
-  return claim.replaced.source == record->source && !claim.is_copy && claim.replaced != *record &&
-         record->source != ReplacedEtcd::Source::kAssumed;
+  if (claim.replaced.source < record->source) return false;
+  // In any order of the claims, so that a member that has skipped one still agrees.
+  if (record->source == ReplacedEtcd::Source::kAssumed) {
+    return claim.replaced.release < record->release;
+  }
+  return !claim.is_copy && claim.replaced != *record;
 }
 
 std::optional<ReplacedEtcdClaim> ClaimOf(const Cluster& cluster,

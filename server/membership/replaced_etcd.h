@@ -42,7 +42,7 @@ struct ReplacedEtcdClaim {
 };
 
 // Whether the claim takes the place of the record. Among equal sources the last finding counts,
-// but the first assumption: only the first members have seen the data as etcd left it.
+// but among assumptions the oldest release.
 bool Overrules(const ReplacedEtcdClaim& claim, const Cluster& cluster);
 // The claim of a member that has `found` this at its start.
 std::optional<ReplacedEtcdClaim> ClaimOf(const Cluster& cluster, std::optional<ReplacedEtcd> found);

@@ -185,7 +185,7 @@ class SwitchPlanner {
       // If they still do, they may have taken writes for days since an interrupted run.
       const bool serves = facts_.has_quorum && Find(members_, &Machine::serves) != nullptr;
       MaybeStep first = serves && allows_.downtime ? Snapshot() : std::nullopt;
-      if (!first.has_value()) return WithDowntime(step, cause);
+      if (!first.has_value()) return WithDowntime(step, serves ? cause + kStopClients : cause);
       absl::StrAppend(&first->text, kStopClients, kNoWayBack);
       return first;
     }
@@ -282,9 +282,11 @@ class SwitchPlanner {
     }
     if (const Machine* m = At({Stage::kStopped})) return Resume(*m);
     if (MaybeStep step = UnlessAllAreReached()) {
-      const auto is_not_back = [](const Machine& m) { return m.IsReached() && !RunsEtcd(m); };
+      const auto is_not_back = [](const Machine& m) {
+        return m.IsReached() && !(RunsEtcd(m) && IsRunning(m));
+      };
       if (Find(members_, RunsEtcd) != nullptr && Find(members_, is_not_back) == nullptr) {
-        step->text += ". The other machines have started etcd. When it answers, repeat the command";
+        step->text += ". The other machines run etcd. When it answers, repeat the command";
       }
       return *step;
     }

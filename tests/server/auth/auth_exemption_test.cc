@@ -103,7 +103,7 @@ TEST_F(AuthExemptionTest, TheReportNamesOnlyTheClientsThatRelyOnIt) {
   headers.metadata["user-agent"] = "Patroni";
   ASSERT_TRUE(Call("Cluster/MemberList", etcdserverpb::MemberListRequest(), headers).ok());
   EXPECT_THAT(Notes(), HasSubstr("--allow-replaced-etcd-clients=false"));
-  EXPECT_THAT(Notes(), Not(HasSubstr("Patroni")));
+  EXPECT_THAT(Notes(), Not(HasSubstr("(Patroni)")));
   headers.metadata["token"] = "expired";
   ASSERT_TRUE(Call("Cluster/MemberList", etcdserverpb::MemberListRequest(), headers).ok());
   EXPECT_THAT(Notes(), HasSubstr("test (Patroni) sent MemberList"));
@@ -114,7 +114,9 @@ TEST_F(AuthExemptionTest, RefusalsOfAllKindsOfCallsAreCounted) {
   EXPECT_THAT(Notes(), HasSubstr("has sent LeaseKeepAlive 5 times"));
   EXPECT_THAT(DetailAfter([this] { Put("alice", "b").IgnoreError(); }),
               HasSubstr("alice at test has sent Put 5 times"));
-  AddUser("bob", {});
+  etcdserverpb::AuthRoleAddRequest role;
+  role.set_name("new");
+  ASSERT_TRUE(CallAs("root", "Auth/RoleAdd", role).ok());
   EXPECT_THAT(DetailAfter([this] { LogIn("alice", "old").IgnoreError(); }),
               HasSubstr("alice at test has sent Authenticate 5 times"));
   EXPECT_THAT(DetailAfter([this] { KeepsAlive(); }), HasSubstr("has sent LeaseKeepAlive"));

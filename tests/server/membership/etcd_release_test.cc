@@ -62,6 +62,8 @@ TEST_F(EtcdReleaseTest, TheBestSourceOfTheReplacedEtcdCountsAndThenTheLastFindin
     return Overrules(claim, cluster_);
   };
   EXPECT_TRUE(overrules("3.5.0 assumed", /*is_copy=*/true));
+  cluster_.SetReplacedEtcd("3.5.33 assumed", *batch_);
+  EXPECT_TRUE(overrules("3.5.0 assumed", /*is_copy=*/true));
   cluster_.SetReplacedEtcd("3.5.0 assumed", *batch_);
   EXPECT_FALSE(overrules("3.5.33 assumed"));
   cluster_.SetReplacedEtcd("3.5.16 stated", *batch_);

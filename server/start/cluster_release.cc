@@ -78,10 +78,17 @@ VersionsByUrls AskVersions(const std::vector<membership::Member>& others, Timeou
   return versions;
 }
 
-bool AnyRunsEtcd(const VersionsByUrls& versions, membership::Version level) {
-  return std::ranges::any_of(versions, [level](const auto& one) {
-    return !one.second.is_etcdd && membership::ParseVersion(one.second.release) == level;
-  });
+// The newest release of that minor version among the members that run etcd.
+std::optional<membership::Release> RunningEtcd(const VersionsByUrls& versions,
+                                               membership::Version level) {
+  std::optional<membership::Release> newest;
+  for (const auto& [urls, version] : versions) {
+    if (version.is_etcdd || membership::ParseVersion(version.release) != level) continue;
+    const membership::Release release =
+        membership::ParseExactRelease(version.release).value_or(membership::NewestRelease(level));
+    if (!newest.has_value() || release > *newest) newest = release;
+  }
+  return newest;
 }
 
 // Stops the first step of an upgrade that skips a release, and never a quorum of newer members.
@@ -295,7 +302,7 @@ absl::StatusOr<FoundReleases> ReleaseAtStart(Host& host, const Config& config,
   const auto others = is_forced ? std::vector<membership::Member>() : OthersOf(cluster, config);
   const VersionsByUrls versions = AskVersions(others, config.timeouts(), peers);
   ETCDD_RETURN_IF_ERROR(CheckQuorumWithoutOldVoters(cluster, others, versions));
-  const bool meets_etcd = AnyRunsEtcd(versions, membership::kOwnLevel);
+  const bool meets_etcd = RunningEtcd(versions, membership::kOwnLevel).has_value();
   // A note in the log would come behind all that etcd has written while this member was away.
   if (meets_etcd && !release.has_value() && !cluster.met_etcd() && cluster.feature_level() == 0) {
     release = membership::NewestRelease(membership::kOwnLevel);
@@ -307,10 +314,12 @@ absl::StatusOr<FoundReleases> ReleaseAtStart(Host& host, const Config& config,
               "and votes, but never leads",
               {{"tested-etcd-version", kTestedEtcd34}});
   }
-  // A restored cluster follows the newest patch without having run it, and tells that to its peers.
-  if (release.has_value() && (membership::IsLenient(*release) || (taken_over && !is_restored) ||
-                              AnyRunsEtcd(versions, release->level))) {
-    return FoundReleases{release, {{*release, Source::kSeen}}};
+  if (release.has_value()) {
+    std::optional<membership::Release> seen = RunningEtcd(versions, release->level);
+    // A restored cluster follows the newest patch without having run it, and tells that to its
+    // peers.
+    if (!seen && (membership::IsLenient(*release) || (taken_over && !is_restored))) seen = release;
+    if (seen.has_value()) return FoundReleases{release, {{*seen, Source::kSeen}}};
   }
   if (const auto stated = membership::ParseExactRelease(config.replaced_etcd_release)) {
     return FoundReleases{release, {{*stated, Source::kStated}}};

@@ -517,7 +517,7 @@ class Applier {
   bool has_snapshot_ = false;
   bool has_finished_ = false;
   bool has_failed_switch_ = false;
-  bool is_approved_ = false;       // the steps only undo approved ones
+  bool is_approved_ = false;  // the steps only undo approved ones
 };
 
 }  // namespace

@@ -191,12 +191,6 @@ absl::Status AllowAgainAfterChanges(const std::string& tool, const std::set<std:
   return Systemctl({"try-restart", "etcdd-allow.path"});
 }
 
-Service ServiceOf(const std::string& state, const std::string& substate) {
-  if (substate.starts_with("auto-restart") || state == "failed") return Service::kFailing;
-  if (state == "active") return Service::kReady;
-  return state == "inactive" || state.empty() ? Service::kStopped : Service::kStarting;
-}
-
 absl::StatusOr<std::string> RunProgram(const std::vector<std::string>& words) {
   std::string command = "exec";
   for (const std::string& word : words) absl::StrAppend(&command, " ", base::ShellWord(word));

@@ -49,7 +49,11 @@ std::unique_ptr<Services> NewSystemdServices();
 absl::Status AllowAgainAfterChanges(const std::string& tool, const std::set<std::string>& folders);
 
 // From the two states that systemd shows.
-Service ServiceOf(const std::string& state, const std::string& substate);
+inline Service ServiceOf(const std::string& state, const std::string& substate) {
+  if (substate.starts_with("auto-restart") || state == "failed") return Service::kFailing;
+  if (state == "active") return Service::kReady;
+  return state == "inactive" || state.empty() ? Service::kStopped : Service::kStarting;
+}
 
 // Returns what the program has printed, or that as the message of FailedPrecondition.
 absl::StatusOr<std::string> RunProgram(const std::vector<std::string>& words);

@@ -315,10 +315,11 @@ absl::StatusOr<FoundReleases> ReleaseAtStart(Host& host, const Config& config,
               {{"tested-etcd-version", kTestedEtcd34}});
   }
   if (release.has_value()) {
-    std::optional<membership::Release> seen = RunningEtcd(versions, release->level);
     // A restored cluster follows the newest patch without having run it, and tells that to its
-    // peers.
-    if (!seen && (membership::IsLenient(*release) || (taken_over && !is_restored))) seen = release;
+    // peers. So only an old patch is a fact in itself.
+    std::optional<membership::Release> seen =
+        membership::IsLenient(*release) ? release : RunningEtcd(versions, release->level);
+    if (!seen.has_value() && taken_over.has_value() && !is_restored) seen = release;
     if (seen.has_value()) return FoundReleases{release, {{*seen, Source::kSeen}}};
   }
   if (const auto stated = membership::ParseExactRelease(config.replaced_etcd_release)) {

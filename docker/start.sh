@@ -52,9 +52,12 @@ for name in $(env | sed -n 's/^\([A-Z0-9_]*\)=..*/\1/p'); do
       ;;
   esac
 done
-if [ -n "${ALLOW_NONE_AUTHENTICATION:-}" ] && ! is_on ALLOW_NONE_AUTHENTICATION &&
+# Bitnami's image needs a password unless that variable is on. Its users have a volume there.
+if { [ -n "${ALLOW_NONE_AUTHENTICATION:-}" ] || [ -d /bitnami/etcd ]; } &&
+  ! is_on ALLOW_NONE_AUTHENTICATION &&
   [ -z "${ETCD_ROOT_PASSWORD:-}${ETCD_ROOT_PASSWORD_FILE:-}" ]; then
-  refuse "ALLOW_NONE_AUTHENTICATION forbids a member without a password. Set ETCD_ROOT_PASSWORD."
+  refuse "the member has no password. Set ETCD_ROOT_PASSWORD, or ALLOW_NONE_AUTHENTICATION=yes" \
+    "to start without one."
 fi
 
 if [ -z "${ETCD_CONFIG_FILE:-}" ]; then

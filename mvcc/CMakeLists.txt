@@ -25,12 +25,12 @@ etcdd_library(NAME etcdd_mvcc
 # The watch hub.
 etcdd_library(NAME etcdd_watch
   SOURCES watch/catch_up.cc watch/event_bodies.cc watch/event_ring.cc
-          watch/history_chunk.cc watch/history_pins.cc
+          watch/history_chunk.cc watch/history_pins.cc watch/revision_map.cc
           watch/store_history.cc watch/watch_codec.cc watch/watch_hub.cc
           watch/watch_state.cc watch/watch_stream.cc
   HEADERS watch/catch_up.h watch/event_bodies.h watch/event_matcher.h
           watch/event_ring.h watch/history_chunk.h watch/history_pins.h
-          watch/history_reader.h watch/interval_tree.h
+          watch/history_reader.h watch/interval_tree.h watch/revision_map.h
           watch/store_history.h watch/watch_codec.h watch/watch_hub.h watch/watch_state.h
           watch/watch_stream.h watch/watcher_group.h
   DEPENDS etcdd_mvcc etcdd_backend etcdd_base absl::flat_hash_map absl::function_ref absl::hash

@@ -169,7 +169,9 @@ bool Wal::Exists(base::FileSystem& fs, const std::string& dir) {
 
 absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options options,
                                                  const std::string& wal_dir,
-                                                 std::string_view metadata) {
+                                                 std::string_view metadata,
+                                                 const HardState& hard_state,
+                                                 absl::Span<const EntryView> entries) {
   CheckOptions(options);
   const std::string dir = base::WithoutLastSlashes(wal_dir);
   ETCDD_RETURN_IF_ERROR(CheckVacant(fs, dir));
@@ -186,6 +188,8 @@ absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options o
   encoder.AddCrc();
   encoder.AddMetadata(metadata);
   encoder.AddSnapshot({});
+  encoder.AddEntries(entries);
+  if (!hard_state.empty()) encoder.AddState(hard_state);
   ETCDD_RETURN_IF_ERROR(file->WriteAt(0, encoder.Pieces()));
   if (!options.unsafe_no_fsync) ETCDD_RETURN_IF_ERROR(file->Sync());
   ETCDD_RETURN_IF_ERROR(fs.Rename(draft, path));
@@ -194,6 +198,8 @@ absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options o
   segments.push_back({{}, path, std::move(file)});
   std::unique_ptr<Wal> wal(new Wal(fs, std::move(options), dir, std::string(metadata),
                                    std::move(segments), encoder.bytes(), encoder.crc()));
+  wal->last_index_ = entries.empty() ? 0 : entries.back().index;
+  wal->hard_state_ = hard_state;
   wal->NotePreallocated(PreallocatedEnd(0, wal->options_.segment_bytes, free_bytes));
   absl::Status status = fs.SyncDir(dir);
   if (status.ok()) status = wal->StartBackgroundWork();

@@ -90,12 +90,15 @@ class Wal {
   static bool Exists(base::FileSystem& fs, const std::string& dir);
 
   // Makes a new log in `dir` with `metadata` (encoded etcdserverpb.Metadata) and the snapshot mark
-  // (0, 0). Atomic: the first segment gets its name when it is durable. `dir` is never replaced.
+  // (0, 0), followed by `entries` and `hard_state` as Save would write them.
+  // Atomic: the first segment gets its name when all that is durable. `dir` is never replaced.
   // Missing directories above `dir` are made durably too; those that exist are taken for durable.
   // AlreadyExists when a log exists. Other files in `dir` are left alone.
   static absl::StatusOr<std::unique_ptr<Wal>> Create(base::FileSystem& fs, Options options,
                                                      const std::string& dir,
-                                                     std::string_view metadata);
+                                                     std::string_view metadata,
+                                                     const HardState& hard_state = {},
+                                                     absl::Span<const EntryView> entries = {});
 
   // Opens for appending and reads everything after `start`, which must be one of
   // ValidSnapshotRecords ((0, 0) in a log without snapshots). No entry stays in memory: `visit`

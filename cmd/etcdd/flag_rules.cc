@@ -1,6 +1,7 @@
 // Rules between flags, and the way from checked texts to a Config.
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -23,11 +24,21 @@ using server::Url;
 constexpr uint64_t kDefaultSnapshotCount = 10000;
 constexpr absl::Duration kWatchProgressMin = absl::Milliseconds(100);
 
+std::optional<uint64_t> ParseBootstrapId(const std::string& text) {
+  uint64_t id = 0;
+  return absl::SimpleHexAtoi(text, &id) ? std::optional(id) : std::nullopt;
+}
+
 absl::Status CheckBootstrapFlags(const FlagValues& values) {
   const std::string replaced = values.Text("replaced-etcd-release");
   if (!replaced.empty() && !membership::ParseExactRelease(replaced).has_value()) {
     return Invalid(absl::StrCat("--replaced-etcd-release must be a release of etcd 3.4 or later, ",
                                 "such as 3.5.16 (set to \"", replaced, "\")"));
+  }
+  const std::string served = values.Text("serve-bootstrap-id");
+  if (!served.empty() && !ParseBootstrapId(served).has_value()) {
+    return Invalid(absl::StrCat("--serve-bootstrap-id must be the hexadecimal ID that the member ",
+                                "has printed (set to \"", served, "\")"));
   }
   if (values.Text("discovery-fallback") == "proxy") {
     return Invalid(
@@ -168,6 +179,10 @@ absl::Status FillBackup(const FlagValues& values, server::BackupConfig* backup) 
   if (backup->backlog_bytes_max < (1 << 20)) {
     return Invalid("--backup-backlog-bytes must be at least 1048576");
   }
+  backup->has_ended = values.Bool("confirm-no-backup");
+  if (backup->has_ended && !backup->url.empty()) {
+    return Invalid("--confirm-no-backup is for a member without --backup-url; remove one of them");
+  }
   if (backup->url.empty() && !backup->key_file.empty()) {
     return Invalid("--backup-key-file needs --backup-url; without it nothing is backed up");
   }
@@ -194,6 +209,7 @@ void FillMember(const FlagValues& values, Config* config) {
   config->unsafe_no_fsync = values.Bool("unsafe-no-fsync");
   config->force_new_cluster = values.Bool("force-new-cluster");
   config->force_bump_revisions = values.Uint("force-new-cluster-bump-amount");
+  config->served_bootstrap_id = ParseBootstrapId(values.Text("serve-bootstrap-id"));
   config->leader_priority = values.Uint("leader-priority");
   config->standby = values.Bool("standby");
   // Clients have usually seen revisions that a standby lacks.

@@ -261,6 +261,9 @@ constexpr FlagRow kFlags[] = {
     {"force-new-cluster-bump-amount", T::kUint, "0", "", G::kOwn, S::kWorks,
      "with --force-new-cluster, bump the revision by this amount and mark it compacted, so that "
      "watchers list again; with --standby the default is 1000000000"},
+    {"serve-bootstrap-id", T::kString, "", "", G::kOwn, S::kWorks,
+     "serve the data with this bootstrap ID, although another cluster knows this member; the "
+     "member prints the ID when it stops for that cluster"},
     {"leader-priority", T::kUint, "0", "", G::kOwn, S::kWorks,
      "leadership moves to the healthy voter with the highest priority; any voter can be elected"},
     {"standby", T::kBool, "false", "", G::kOwn, S::kWorks,
@@ -289,6 +292,9 @@ constexpr FlagRow kFlags[] = {
      "directory for restore tests, with space for twice the database; empty: the data directory"},
     {"backup-backlog-bytes", T::kUint, "1073741824", "", G::kOwn, S::kWorks,
      "bytes of WAL to retain while uploads fail; beyond this the archive gets a gap"},
+    {"confirm-no-backup", T::kBool, "false", "", G::kOwn, S::kWorks,
+     "confirm that this member is to run without the --backup-url that it has had; give it for one "
+     "start to end the warning"},
     {"peer-tls-secret-file", T::kString, "", "", G::kOwn, S::kWorks,
      "file with a shared secret (`openssl rand -hex 32`) that replaces peer certificates on "
      "https:// peer URLs, and the join secret; a second line holds another during a rotation"},

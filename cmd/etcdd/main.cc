@@ -9,10 +9,16 @@
 #include "server/base/log.h"
 #include "server/base/log/log_queue.h"
 #include "server/base/seccomp.h"
+#include "server/base/threads/small_pages.h"
 #include "server/daemon/daemon.h"
 #include "server/os/stacks.h"
 #include "server/os/uncaught.h"
 #include "server/process/processors.h"
+
+// jemalloc reads this before `main`. It keeps small pages while a HugePages allows large ones.
+extern "C" {
+const char* malloc_conf = "thp:never";
+}
 
 namespace {
 
@@ -34,6 +40,7 @@ int Run(const std::vector<std::string>& arguments) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  etcdd::base::ForbidHugePages();
   etcdd::os::LogUncaughtExceptions();
   etcdd::server::FollowUsableProcessors();
   const int code = etcdd::os::RunWithLargeStacks([&] { return Run({argv, argv + argc}); });

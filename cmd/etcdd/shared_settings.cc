@@ -26,7 +26,7 @@ constexpr auto kMayDiffer = std::to_array<std::string_view>(
      // They count at one start. server/daemon/health/settings_report.h adds what a rejoin needs.
      "version", "initial-cluster", "initial-cluster-", "join-secret-file", "discovery-",
      "force-new-cluster", "force-new-cluster-", "take-over-etcd-data", "replaced-etcd-release",
-     "experimental-join-etcd-cluster",
+     "experimental-join-etcd-cluster", "serve-bootstrap-id", "confirm-no-backup",
      // Operators turn them on to look at one member.
      "logger", "log-", "enable-log-rotation", "warning-", "metrics", "enable-pprof",
      "enable-distributed-tracing", "distributed-tracing-", "enable-console", "console-"});

@@ -1,4 +1,6 @@
 # Targets of cmd/etcddutl/.
+etcdd_library(NAME etcdd_utl_restore_loss SOURCES restore_loss.cc HEADERS restore_loss.h
+  DEPENDS etcdd_base)
 etcdd_library(
   NAME etcdd_utl
   SOURCES advice.cc environment_file.cc lowered_view.cc migrate/migration_plan.cc
@@ -8,7 +10,7 @@ etcdd_library(
   HEADERS commands.h confirm.h environment_file.h lowered_view.h migrate/migration_plan.h
     migrate/migration_run.h output.h restore_options.h restore_target.h scratch_dir.h source.h
     terminal.h restore_warning.h migrate/tls_advice.h
-  DEPENDS etcdd_backup etcdd_base absl::status absl::statusor absl::strings
+  DEPENDS etcdd_backup etcdd_base etcdd_utl_restore_loss absl::status absl::statusor absl::strings
   PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_replay etcdd_mvcc etcdd_proto etcdd_raft
     etcdd_rocks_backend etcdd_member etcdd_memory etcdd_wal)
 
@@ -69,7 +71,7 @@ etcdd_library(NAME etcdd_utl_cluster_plan SOURCES cluster/last_seen.cc cluster/p
   cluster/preconditions.cc cluster/restore_plan.cc cluster/switch_plan.cc
   HEADERS cluster/last_seen.h cluster/plan.h cluster/preconditions.h cluster/restore_plan.h
     cluster/plan_rules.h cluster/switch_plan.h
-  PRIVATE_DEPENDS etcdd_base)
+  PRIVATE_DEPENDS etcdd_base etcdd_utl_restore_loss)
 etcdd_library(
   NAME etcdd_utl_machine
   SOURCES cluster/machine/file_access.cc cluster/machine/member_files.cc
@@ -84,8 +86,9 @@ etcdd_library(
     cluster/remote_shell.cc cluster/restore.cc cluster/status.cc cluster/package.cc
     cluster/restore_record.cc cluster/backup_check.cc cluster/admin_client.cc cluster/adopt.cc
     cluster/adopted_settings.cc cluster/survey.cc cluster/switch_facts.cc cluster/switch_steps.cc
+    cluster/command_start.cc
   HEADERS cluster/commands.h cluster/desired_state.h cluster/fleet.h cluster/probe.h
-    cluster/package.h cluster/restore_record.h
+    cluster/package.h cluster/restore_record.h cluster/command_start.h
     cluster/remote_shell.h cluster/backup_check.h cluster/admin_client.h cluster/adopted_settings.h
     cluster/survey.h cluster/switch_facts.h cluster/switch_steps.h
   DEPENDS etcdd_client etcdd_proto etcdd_utl_cluster_plan etcdd_utl_init etcdd_utl_machine

@@ -174,17 +174,18 @@ bool IsFlag(const std::string& name) {
   return cmd::FindFlag(name) != nullptr || cmd::FindOldFlag(name) != nullptr;
 }
 
-// Whether most of these flags' names are a member's. Other programs, such as Patroni and Calico,
-// also have a name and TLS files. In YAML a data directory suffices. Among variables, one other
-// address rules it out: a backup job also has a name and a data directory.
+// Whether most of these flags' names are a member's. Other programs, such as Patroni, Calico and
+// k3s, also have a name, TLS files or a data directory. A setting that names endpoints rules it
+// out. Among variables, any other address does: a backup job also has a name and a data directory.
 bool AreOfMember(const std::vector<std::string>& names, bool is_yaml) {
   int lead = 0;
   for (const std::string& name : names) {
-    if (name.starts_with("endpoint") || (!is_yaml && !IsFlag(name))) return false;
+    if (!IsFlag(name) && (!is_yaml || absl::StrContains(name, "endpoint"))) return false;
     if (name == "cert-file" || name == "key-file" || name == "trusted-ca-file") continue;
     lead += IsFlag(name) || name.ends_with("-transport-security") ? 1 : -1;
   }
-  return lead > 0 || (is_yaml && std::ranges::count(names, "data-dir") > 0);
+  const auto has = [&names](const char* name) { return std::ranges::count(names, name) > 0; };
+  return lead > 0 || (is_yaml && has("name") && has("data-dir"));
 }
 
 std::vector<std::string> FlagNamesIn(const std::map<std::string, std::string>& variables) {

@@ -162,11 +162,13 @@ std::vector<std::string> WarningsOf(const backup::SalvageReport& report) {
     warnings.push_back(absl::StrCat(
         "Changes of users or roles may be lost. So authentication is on, and the only user is "
         "root, with the new password in ",
-        report.root_password_file, ". Check the roles, add the users again, and delete that file"));
+        report.root_password_file,
+        ". Check the roles, add the users again, and delete that file. If the cluster had no "
+        "authentication, run `etcdctl --user root auth disable`"));
   } else if (report.has_auth) {
     warnings.emplace_back("Authentication is on. Check the latest changes of users and roles");
   } else {
-    warnings.emplace_back("Authentication is off, and nothing readable shows that it was on");
+    warnings.emplace_back("Authentication is off, as it was before the damage");
   }
   for (const std::string& user : report.removed_users) warnings.push_back("Removed user " + user);
   warnings.emplace_back(

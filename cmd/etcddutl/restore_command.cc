@@ -15,6 +15,7 @@
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/archive/work.h"
 #include "cmd/etcddutl/member_settings.h"
+#include "cmd/etcddutl/restore_loss.h"
 #include "cmd/etcddutl/restore_options.h"
 #include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/restore_warning.h"
@@ -44,6 +45,7 @@ struct SnapshotPlan {
   uint32_t hash = 0;
   int64_t raise_to = 0;  // 0: the revision is kept
   membership::RevisionReuse reuse = membership::RevisionReuse::kNone;
+  int64_t replaced_revision = 0;
   RestoreWarnings warnings = {};
 };
 
@@ -60,6 +62,7 @@ absl::StatusOr<SnapshotPlan> PlanSnapshot(const BackupFlags& flags) {
                          RevisionOfRestore(flags, {.restored = revision}, &plan.warnings));
   plan.raise_to = next.raise_to;
   plan.reuse = next.reuse;
+  plan.replaced_revision = next.replaced;
   if (!flags.own_archive.url.empty()) {
     plan.warnings.push_back(
         {RestoreWarning::Kind::kNeedsNewArchive,
@@ -82,7 +85,9 @@ absl::Status RestoreSnapshotFile(const BackupFlags& flags, bool is_json) {
   // Old members, and those that were restored to another state, get another cluster ID.
   absl::StrAppend(&options.cluster_token, "/", plan.revision, "/", plan.hash, "/", plan.raise_to);
   const std::string state = absl::StrCat("revision ", plan.revision, " of ", member.path);
-  ETCDD_RETURN_IF_ERROR(ApproveRestore(state, RaiseStep(plan.raise_to), member));
+  const RestoreLoss loss{plan.revision, plan.replaced_revision, 0, {}, /*is_exact=*/false};
+  ETCDD_RETURN_IF_ERROR(
+      ApproveRestore(state, {"Discard " + LossText(loss), RaiseStep(plan.raise_to)}, member));
 
   Work work(nullptr, "restoring");
   ETCDD_ASSIGN_OR_RETURN(const std::string aside,

@@ -84,27 +84,28 @@ std::string RaiseStep(int64_t raise_to) {
   return absl::StrCat("Bump the revision to ", raise_to, ", and drop the history before it");
 }
 
-absl::Status ApproveRestore(const std::string& state, const std::string& revision_step,
+absl::Status ApproveRestore(const std::string& state, std::vector<std::string> steps,
                             const RestoreFlags& flags) {
   base::FileSystem& fs = *ThisMachine().fs;
   const server::DataDir target(flags.DataDirOrDefault(), flags.wal_dir);
   ETCDD_ASSIGN_OR_RETURN(const bool replaces, ReplacesMember(fs, target, flags));
-  std::vector<std::string> steps = {
-      absl::StrCat("Restore ", state, " to ", target.root()),
-      absl::StrCat("Make ", flags.name, " a member of a new cluster, which lacks all later writes"),
-      revision_step};
+  steps.insert(steps.begin(),
+               {absl::StrCat("Restore ", state, " to ", target.root()),
+                absl::StrCat("Make ", flags.name,
+                             " a member of a new cluster, which lacks all later writes")});
   if (replaces) steps.emplace_back("Move the old data to member.replaced.N");
   if (flags.IsDryRun()) {
     std::fputs(PlanText(steps).c_str(), stderr);
     return absl::OkStatus();
   }
-  if (!replaces) return absl::OkStatus();
   // This spares the operator a question about a running member.
-  if (absl::IsFailedPrecondition(backup::LockUnused(fs, target).status())) {
+  if (replaces && absl::IsFailedPrecondition(backup::LockUnused(fs, target).status())) {
     return absl::FailedPreconditionError(
         absl::StrCat("another process uses ", target.root(), " or its WAL: stop the member first"));
   }
-  return Confirm(steps, flags.yes || !flags.asks);
+  if (replaces && flags.asks && !flags.yes) return Confirm(steps, /*yes=*/false);
+  if (flags.asks) std::fputs(PlanText(steps).c_str(), stderr);
+  return absl::OkStatus();
 }
 
 replay::DiskRevisions OldRevisions(const RestoreFlags& flags) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
@@ -19,9 +20,9 @@ namespace etcdd::utl {
 // The step of a plan that says what becomes of the revision. 0: it is kept.
 std::string RaiseStep(int64_t raise_to);
 
-// `restore` asks before `state`, such as "revision 5 of backup.db", replaces data. A dry run prints
-// the plan.
-absl::Status ApproveRestore(const std::string& state, const std::string& revision_step,
+// `restore` asks before `state`, such as "revision 5 of backup.db", replaces data. It prints the
+// plan in any case. `steps` say what becomes of the later writes and of the revision.
+absl::Status ApproveRestore(const std::string& state, std::vector<std::string> steps,
                             const RestoreFlags& flags);
 
 // The highest revisions in the data that the restore replaces, and in what is set aside there.

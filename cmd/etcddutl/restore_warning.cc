@@ -15,9 +15,10 @@ namespace {
 // In the order of the kinds. Other releases and scripts read them, so they never change.
 constexpr auto kWarningKindNames = std::to_array<std::string_view>(
     {"unknown", "members", "unused_file", "writes_may_lack", "other_timelines",
-     "revision_may_repeat", "old_revision_unknown", "needs_same_bump", "needs_new_archive"});
+     "revision_may_repeat", "old_revision_unknown", "needs_same_bump", "needs_new_archive",
+     "clock_stepped"});
 static_assert(kWarningKindNames.size() ==
-              static_cast<size_t>(RestoreWarning::Kind::kNeedsNewArchive) + 1);
+              static_cast<size_t>(RestoreWarning::Kind::kClockStepped) + 1);
 
 }  // namespace
 

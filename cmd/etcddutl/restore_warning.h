@@ -24,6 +24,7 @@ struct RestoreWarning {
     kOldRevisionUnknown,
     kNeedsSameBump,
     kNeedsNewArchive,
+    kClockStepped,
   };
 
   Kind kind = Kind::kUnknown;

@@ -70,7 +70,7 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
             {{"path", flags.path}, {"wal-dir", target.WalDir()}, {"data-dir", data_dir}});
   ETCDD_RETURN_IF_ERROR(ApproveRestore(
       flags.path,
-      flags.mark_compacted ? "Bump the revision, and drop the history before it" : RaiseStep(0),
+      {flags.mark_compacted ? "Bump the revision, and drop the history before it" : RaiseStep(0)},
       flags));
   options.reuse = ReuseAfterSnapshotRestore(flags);
   if (options.reuse != membership::RevisionReuse::kNone) {

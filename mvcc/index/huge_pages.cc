@@ -8,8 +8,10 @@
 #include <atomic>
 #include <string>
 
+#include "absl/synchronization/mutex.h"
 #include "server/base/check.h"
 #include "server/base/threads/arenas.h"
+#include "server/base/threads/small_pages.h"
 
 namespace etcdd::mvcc {
 namespace {
@@ -24,7 +26,8 @@ struct Mapping {
 constexpr size_t kMappingsMax = 4096;
 std::array<Mapping, kMappingsMax> mappings;
 std::atomic<size_t> mappings_used = 0;
-std::atomic<int> users = 0;
+ABSL_CONST_INIT absl::Mutex users_mutex(absl::kConstInit);
+int users ABSL_GUARDED_BY(users_mutex) = 0;
 
 // jemalloc's own hooks, but for where memory comes from.
 extent_hooks_t huge_hooks;
@@ -61,7 +64,8 @@ HugePages::HugePages() {
   if (!copied || before == after) return;
   if (mallctl(name.c_str(), nullptr, nullptr, &after, sizeof(after)) != 0) return;
   hooks_before_ = before;
-  ++users;
+  const absl::MutexLock lock(&users_mutex);
+  if (++users == 1) base::AllowHugePages(true);
 }
 
 HugePages::~HugePages() {
@@ -69,7 +73,9 @@ HugePages::~HugePages() {
   ETCDD_CHECK(mallctl(HooksName(arena_).c_str(), nullptr, nullptr, &hooks_before_,
                       sizeof(hooks_before_)) == 0);
   // The others may still fill theirs.
+  const absl::MutexLock lock(&users_mutex);
   if (--users > 0) return;
+  base::AllowHugePages(false);
   const size_t used = std::min(mappings_used.exchange(0), kMappingsMax);
   for (size_t place = 0; place < used; ++place) {
     void* const begin = mappings[place].begin.exchange(nullptr, std::memory_order_acquire);

@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "mvcc/watch/watch_stream.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 
@@ -41,7 +40,18 @@ bool SetApart(absl::Span<Watcher* const> watchers, absl::Span<const size_t> quer
   return true;
 }
 
-// Each read scans the whole revision, so many who want a little of it must not read one by one.
+// A piece is shared only by watchers at or after its first one. If they are queued newest first,
+// each would have its own piece. So every other piece begins with the earliest of the next
+// watchers.
+void AdvanceEarliestInTurn(std::list<Watcher*>* queue, size_t watchers_max, bool* is_its_turn) {
+  if (queue->empty() || !std::exchange(*is_its_turn, !*is_its_turn)) return;
+  const auto end =
+      std::ranges::next(queue->begin(), static_cast<ptrdiff_t>(watchers_max), queue->end());
+  queue->splice(queue->begin(), *queue,
+                std::ranges::min_element(queue->begin(), end, {}, &Watcher::next_revision));
+}
+
+// Many who want a little of the revision must not read one by one.
 void HalveSharers(std::vector<Watcher*>* watchers) {
   std::stable_sort(watchers->begin(), watchers->end(), IsBefore);
   uint32_t kinds = 1;
@@ -76,6 +86,7 @@ std::list<Watcher*>* CatchUp::QueueOf(const Watcher& watcher) {
   if (watcher.place == Place::kParked) return &watcher.stream->parked();
   if (watcher.place == Place::kRecent) return &recent_;
   if (watcher.place == Place::kOld) return &old_;
+  if (watcher.place == Place::kEnding) return &ending_;
   ETCDD_CHECK_MSG(watcher.place == Place::kHeld, "the watcher is not behind");
   return &held_;
 }
@@ -87,10 +98,65 @@ void CatchUp::Remove(Watcher* watcher) {
   } else {
     QueueOf(*watcher)->erase(watcher->queue_place);
   }
+  if (state_->watchers <= state_->synced.size()) map_ = nullptr;
 }
 
 void CatchUp::OnWritable(WatchStream* stream) {
-  for (Watcher* watcher : std::exchange(stream->parked(), {})) Add(watcher);
+  Watcher* const in_parts = stream->in_parts();
+  if (in_parts == nullptr) return Wake(stream);
+  if (in_parts->place != Place::kParked) return;
+  stream->parked().erase(in_parts->queue_place);
+  Add(in_parts);
+}
+
+// A stream may take only a few responses each time, and the other watchers are parked again.
+void CatchUp::Wake(WatchStream* stream) {
+  std::list<Watcher*>& parked = stream->parked();
+  if (!stream->writable()) return;
+  for (size_t left = state_->options.catch_up_watchers_max; left > 0 && !parked.empty(); --left) {
+    Watcher* const watcher = parked.front();
+    parked.pop_front();
+    Add(watcher);
+  }
+  if (parked.empty()) return;
+  waking_.insert(stream->number());
+  SchedulePump();
+}
+
+void CatchUp::WakeNextStream() {
+  if (waking_.empty()) return;
+  auto next = waking_.upper_bound(last_woken_);
+  if (next == waking_.end()) next = waking_.begin();
+  last_woken_ = *next;
+  waking_.erase(next);
+  const auto found = state_->streams.find(last_woken_);
+  if (found != state_->streams.end()) Wake(found->second);
+}
+
+// A client may watch again from the compact_revision that ends its watch. While the long revision
+// is the newest, that is the same watch again, so its end waits.
+void CatchUp::EndTooLong(Watcher* watcher, int64_t revision, size_t bytes) {
+  if (watcher->is_served || watcher->start_revision != revision ||
+      revision < state_->current_revision) {
+    return watcher->stream->EndTooLong(watcher, revision, bytes);
+  }
+  watcher->place = Place::kEnding;
+  watcher->too_long_bytes = static_cast<uint32_t>(std::min<size_t>(bytes, UINT32_MAX));
+  watcher->queue_place = ending_.insert(ending_.end(), watcher);
+  if (!std::exchange(ending_is_timed_, true)) LookAtEnding(0);
+}
+
+void CatchUp::LookAtEnding(int intervals) {
+  while (!ending_.empty() && (intervals == kEndingIntervalsMax ||
+                              ending_.front()->start_revision < state_->current_revision)) {
+    Watcher* const watcher = ending_.front();
+    ending_.pop_front();
+    watcher->stream->EndTooLong(watcher, watcher->start_revision, watcher->too_long_bytes);
+  }
+  ending_is_timed_ = !ending_.empty();
+  if (!ending_is_timed_) return;
+  state_->world.apply->PostAfter(
+      kEndingInterval, lifetime_.Guard([this, intervals] { LookAtEnding(intervals + 1); }));
 }
 
 void CatchUp::OnHistoryEnd() {
@@ -126,9 +192,13 @@ size_t CatchUp::WatchersMax() {
 }
 
 void CatchUp::Pump() {
+  if (!read_in_flight_ && !waits_for_memory_) WakeNextStream();
   pump_posted_ = false;
   waits_for_memory_ = false;
-  if (recent_.empty() && (old_.empty() || read_in_flight_)) return;
+  if (recent_.empty() && (old_.empty() || read_in_flight_)) {
+    if (!waking_.empty() && !read_in_flight_) SchedulePump();
+    return;
+  }
   const size_t watchers_max = WatchersMax();
   if (watchers_max == 0) {
     waits_for_memory_ = true;
@@ -138,7 +208,7 @@ void CatchUp::Pump() {
   }
   ServeFromRing(watchers_max);
   StartReading(watchers_max);
-  if (!recent_.empty() || (!old_.empty() && !read_in_flight_)) SchedulePump();
+  if (!recent_.empty() || (!read_in_flight_ && !(old_.empty() && waking_.empty()))) SchedulePump();
 }
 
 std::vector<Watcher*> CatchUp::TakeWithFirst(std::list<Watcher*>* queue, size_t watchers_max) {
@@ -171,6 +241,7 @@ std::vector<Watcher*> CatchUp::TakeWithFirst(std::list<Watcher*>* queue, size_t 
 
 void CatchUp::ServeFromRing(size_t watchers_max) {
   EventRing& ring = state_->ring;
+  AdvanceEarliestInTurn(&recent_, watchers_max, &earliest_recent_is_next_);
   // What fell out of the ring while it waited goes to the other queue.
   while (!recent_.empty() && recent_.front()->next_revision < ring.first()) {
     Watcher* const watcher = recent_.front();
@@ -187,6 +258,15 @@ void CatchUp::ServeFromRing(size_t watchers_max) {
   std::vector<std::string_view> without_prev;
   for (int64_t revision = from; revision < next; ++revision) {
     const EventRing::Entry& entry = ring.At(revision);
+    // Each piece would match all events of a long revision, but history has a map of it.
+    if (entry.events.events.size() > state_->options.long_revision_events && !recent_.empty() &&
+        watchers.size() == watchers_max && !Alike(*watchers.front(), *watchers.back())) {
+      for (Watcher* watcher : watchers) {
+        watcher->needs_history = true;
+        Add(watcher);
+      }
+      return;
+    }
     revisions.push_back(&entry.events);
     if (!entry.lacks_prev) continue;
     for (const Event& event : entry.events.events) without_prev.push_back(event.key);
@@ -207,12 +287,12 @@ void CatchUp::ServeFromRing(size_t watchers_max) {
 
 void CatchUp::StartReading(size_t watchers_max) {
   if (read_in_flight_ || old_.empty()) return;
+  AdvanceEarliestInTurn(&old_, watchers_max, &earliest_old_is_next_);
   // Those who wait for what is gone need no read.
-  for (auto it = old_.begin(); it != old_.end();) {
-    Watcher* const watcher = *it;
-    ++it;
-    if (watcher->next_revision >= HistoryFor(*watcher)->CompactRevision()) continue;
-    Remove(watcher);
+  while (!old_.empty()) {
+    Watcher* const watcher = old_.front();
+    if (watcher->next_revision >= HistoryFor(*watcher)->CompactRevision()) break;
+    old_.pop_front();
     watcher->stream->EndCompacted(watcher);
   }
   if (old_.empty()) return;
@@ -220,7 +300,7 @@ void CatchUp::StartReading(size_t watchers_max) {
   if (reading_.empty()) return;
   for (size_t i = 0; i < reading_.size(); ++i) {
     reading_[i]->place = Place::kReading;
-    reading_[i]->reading_index = i;
+    reading_[i]->reading_index = static_cast<uint32_t>(i);
   }
   read_in_flight_ = true;
   pinned_for_reading_ = reading_.front()->pinned;
@@ -255,6 +335,9 @@ HistoryRequest CatchUp::RequestFor(absl::Span<Watcher* const> watchers) const {
     request.from.main = std::min(request.from.main, watcher->next_revision);
     request.queries.push_back({watcher->range, watcher->filter, watcher->next_revision});
   }
+  if (!alike) request.long_revision_events = state_->options.long_revision_events;
+  request.from_is_long = request.from == Revision{long_revision_, 0};
+  if (request.from_is_long) request.map = map_;
   return request;
 }
 
@@ -262,6 +345,10 @@ void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
   read_in_flight_ = false;
   const auto pinned = std::exchange(pinned_for_reading_, nullptr);
   std::vector<Watcher*> watchers = std::exchange(reading_, {});
+  if (chunk.map != nullptr || (chunk.long_revision != 0 && chunk.long_revision != long_revision_)) {
+    long_revision_ = chunk.long_revision;
+    map_ = std::move(chunk.map);
+  }
   const bool needs_split = chunk.status.ok() && chunk.cut() && !alike;
   const bool is_spread =
       needs_split && !SetApart(watchers, chunk.query_bytes, state_->PartBytes() / 2);
@@ -271,7 +358,7 @@ void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
     failed_ = true;
     state_->world.on_failure(chunk.status);
   }
-  if (!old_.empty()) SchedulePump();
+  if (!old_.empty() || !waking_.empty()) SchedulePump();
   if (watchers.empty()) return;
   // A read that began without a watcher's pin may lack previous pairs.
   const bool pins_changed = std::ranges::any_of(
@@ -281,7 +368,7 @@ void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
     for (Watcher* watcher : watchers) Add(watcher);
   } else if (chunk.cut() && !watchers.front()->fragment) {
     for (Watcher* watcher : watchers) {
-      watcher->stream->EndTooLong(watcher, chunk.next.main, chunk.query_bytes.front());
+      EndTooLong(watcher, chunk.next.main, chunk.query_bytes.front());
     }
   } else if (chunk.cut() || watchers.front()->next_sub > 0) {
     DeliverPart(chunk, watchers);
@@ -332,7 +419,7 @@ void CatchUp::DeliverEncoded(const HistoryChunk& chunk, absl::Span<Watcher* cons
       .runs = {}, .size = chunk.encoded->size, .encoded = &chunk.encoded->body};
   for (Watcher* watcher : watchers) {
     if (watcher->stream->IsTooLong(*watcher, events.size)) {
-      watcher->stream->EndTooLong(watcher, chunk.encoded->revision, events.size.bytes);
+      EndTooLong(watcher, chunk.encoded->revision, events.size.bytes);
       continue;
     }
     if (TrySend(watcher, events, chunk.next.main - 1)) watcher->next_revision = chunk.next.main;
@@ -368,7 +455,7 @@ void CatchUp::Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t
   for (Participant& participant : participants) {
     Watcher* const watcher = participant.watcher;
     if (participant.too_long_bytes > 0) {
-      watcher->stream->EndTooLong(watcher, participant.next, participant.too_long_bytes);
+      EndTooLong(watcher, participant.next, participant.too_long_bytes);
       continue;
     }
     Flush(&participant, next - 1);
@@ -439,6 +526,7 @@ void CatchUp::Settle(Watcher* watcher) {
   }
   watcher->place = Place::kSynced;
   state_->synced.Add(watcher->range, watcher);
+  if (state_->watchers == state_->synced.size()) map_ = nullptr;
 }
 
 }  // namespace etcdd::mvcc

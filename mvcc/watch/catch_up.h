@@ -8,6 +8,7 @@
 // A revision that is too long for a shared read is read apart, for the watches that want the same
 // of it: in parts when they take fragments, else whole, as far as a response may be long. The
 // worker encodes a whole one. Where each wants little of it, half as many share the next read.
+// Watches that differ read only their parts of a revision with many events (revision_map.h).
 //
 // A watch whose stream takes no more is parked with its stream until the stream is writable; it
 // costs nothing meanwhile. Each stream may hold a response that its client does not read: when
@@ -18,6 +19,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,6 +28,7 @@
 #include "mvcc/watch/event_matcher.h"
 #include "mvcc/watch/history_chunk.h"
 #include "mvcc/watch/watch_state.h"
+#include "mvcc/watch/watch_stream.h"
 #include "server/base/lifetime.h"
 
 namespace etcdd::mvcc {
@@ -34,6 +37,10 @@ namespace etcdd::mvcc {
 // checks, it serves one watcher anyway.
 inline constexpr absl::Duration kCatchUpRoomInterval = absl::Milliseconds(10);
 inline constexpr int kCatchUpRoomLooks = 100;
+// A watch that begins with the store's newest revision, which is too long for it, ends when there
+// is a later one, or after so many intervals.
+inline constexpr absl::Duration kEndingInterval = absl::Milliseconds(100);
+inline constexpr int kEndingIntervalsMax = 50;
 
 class CatchUp {
  public:
@@ -52,6 +59,8 @@ class CatchUp {
   void OnHistoryEnd();
   // All watchers that are behind.
   std::vector<Watcher*> Behind() const;
+  // The stream has become writable, and some of its watchers are still parked.
+  bool IsWaking(const WatchStream& stream) const { return waking_.contains(stream.number()); }
   bool waits_for_memory() const { return waits_for_memory_; }
 
  private:
@@ -72,6 +81,11 @@ class CatchUp {
   // How many watches a piece of work may serve; 0: it has to wait.
   size_t WatchersMax();
   std::list<Watcher*>* QueueOf(const Watcher& watcher);
+  // Queues as many parked watchers as one piece of work serves.
+  void Wake(WatchStream* stream);
+  void WakeNextStream();
+  void EndTooLong(Watcher* watcher, int64_t revision, size_t bytes);
+  void LookAtEnding(int intervals);
   void SchedulePump();
   void Pump();
   void ServeFromRing(size_t watchers_max);
@@ -104,6 +118,15 @@ class CatchUp {
   std::list<Watcher*> recent_;
   std::list<Watcher*> old_;
   std::list<Watcher*> held_;
+  std::list<Watcher*> ending_;
+  bool ending_is_timed_ = false;
+  bool earliest_recent_is_next_ = false;
+  bool earliest_old_is_next_ = false;
+  std::set<uint64_t> waking_;  // the numbers of streams; they take turns
+  uint64_t last_woken_ = 0;
+  // The latest revision that a read has found long, and its map once a second read has made it.
+  int64_t long_revision_ = 0;
+  std::shared_ptr<const RevisionMap> map_;
   // Watchers of the read in flight; a removed one is null.
   std::vector<Watcher*> reading_;
   std::shared_ptr<const HistoryReader> pinned_for_reading_;  // its watchers may go meanwhile

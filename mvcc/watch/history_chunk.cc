@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "mvcc/record.h"
 #include "mvcc/watch/event_bodies.h"
+#include "mvcc/watch/watch_codec.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
@@ -36,9 +37,16 @@ class ChunkBuilder {
       return {std::move(status), {}, request_.from, {}};
     }
     if (chunk_.cut()) CountQueries();
-    if (chunk_.revisions.size() == 1 && revision_bytes_ >= request_.encoded_bytes_min) {
-      if (!chunk_.cut()) Encode(chunk_.revisions.front());
+    if (chunk_.encoded ||
+        (chunk_.revisions.size() == 1 && revision_bytes_ >= request_.encoded_bytes_min)) {
+      if (!chunk_.cut()) EncodeHeldEvents();
       chunk_.revisions.clear();
+    }
+    if (chunk_.cut()) chunk_.encoded.reset();
+    // A compaction during the read may have taken some of the previous pairs (WATCH-029).
+    if (chunk_.encoded && encodes_prev_ && chunk_.encoded->revision <= history_.CompactRevision()) {
+      chunk_ = {};
+      return ChunkBuilder(history_, request_).Read();
     }
     return std::move(chunk_);
   }
@@ -56,13 +64,16 @@ class ChunkBuilder {
   };
 
   absl::Status Fill() {
-    chunk_.next = {request_.to + 1, 0};
-    for (scan_from_ = request_.from; scan_from_.has_value();) {
+    const int64_t to = request_.from_is_long ? request_.from.main : request_.to;
+    chunk_.next = {to + 1, 0};
+    scan_from_ = request_.from;
+    if (request_.from_is_long) ETCDD_RETURN_IF_ERROR(FindParts());
+    while (scan_from_.has_value()) {
       const Revision from = *std::exchange(scan_from_, std::nullopt);
       found_.clear();
       found_bytes_ = 0;
       ETCDD_RETURN_IF_ERROR(history_.Scan(
-          from, request_.to, [this](Revision revision, bool is_delete, std::string_view record) {
+          from, to, [this](Revision revision, bool is_delete, std::string_view record) {
             return Look(revision, is_delete, record);
           }));
       ETCDD_RETURN_IF_ERROR(broken_);
@@ -75,6 +86,35 @@ class ChunkBuilder {
     return absl::OkStatus();
   }
 
+  absl::Status FindParts() {
+    chunk_.long_revision = request_.from.main;
+    chunk_.map = request_.map;
+    if (chunk_.map == nullptr) {
+      ETCDD_ASSIGN_OR_RETURN(chunk_.map, RevisionMap::Read(history_, request_.from.main));
+    }
+    std::vector<const KeyRange*> ranges;
+    for (const HistoryQuery& query : request_.queries) {
+      if (query.from <= request_.from.main) ranges.push_back(&query.range);
+    }
+    parts_ = chunk_.map->PartsFor(ranges);
+    BeginNextPart();
+    return absl::OkStatus();
+  }
+
+  void BeginNextPart() {
+    scan_from_.reset();
+    if (next_part_ == parts_.size()) return;
+    scan_from_ = {request_.from.main, parts_[next_part_].begin};
+    part_end_ = parts_[next_part_++].end;
+  }
+
+  void EndBeforeLongRevision(int64_t revision) {
+    chunk_.next = {revision, 0};
+    std::erase_if(found_,
+                  [revision](const Found& found) { return found.revision.main == revision; });
+    if (!Begins({revision, 0})) chunk_.revisions.pop_back();
+  }
+
   template <typename Visit>
   void VisitQueries(int64_t revision, bool is_delete, std::string_view key, Visit visit) {
     group_.VisitWatching(key, [&](QueryState& state) {
@@ -84,18 +124,30 @@ class ChunkBuilder {
 
   // False ends the scan.
   bool Look(Revision revision, bool is_delete, std::string_view record) {
+    if (revision.sub >= part_end_) {
+      BeginNextPart();
+      return false;
+    }
     if (found_.size() == kEventsPerScan || found_bytes_ >= request_.bytes_max) {
       scan_from_ = revision;
       return false;
     }
     if (revision.main != last_revision_) {
       // A revision ends only where the next one begins.
-      if (revisions_ == request_.revisions_max || seen_bytes_ >= request_.bytes_max) {
+      if (revisions_ == request_.revisions_max || seen_bytes_ >= request_.bytes_max ||
+          (revisions_ > 0 && chunk_.long_revision != 0)) {
         chunk_.next = {revision.main, 0};
         return false;
       }
       ++revisions_;
       last_revision_ = revision.main;
+    }
+    if (static_cast<size_t>(revision.sub) >= request_.long_revision_events) {
+      chunk_.long_revision = revision.main;
+      if (revision.main != request_.from.main) {
+        EndBeforeLongRevision(revision.main);
+        return false;
+      }
     }
     seen_bytes_ += record.size();
     // An empty record marks a revision bump of a restored backup; it changes no key.
@@ -134,6 +186,8 @@ class ChunkBuilder {
     found_.push_back({revision, std::move(event), wants_prev && !creation});
   }
 
+  bool encodes() const { return request_.encoded_bytes_min != SIZE_MAX; }
+
   bool Begins(Revision revision) const {
     return chunk_.revisions.empty() || chunk_.revisions.back().revision != revision.main;
   }
@@ -144,7 +198,8 @@ class ChunkBuilder {
       if (held_bytes_ < request_.bytes_max) return false;
       chunk_.next = {revision.main, 0};
     } else if (revision.main == request_.from.main) {
-      if (revision_bytes_ < request_.first_revision_bytes_max) return false;
+      const size_t bytes = encodes() ? response_bytes_ : revision_bytes_;
+      if (bytes < request_.first_revision_bytes_max) return false;
       chunk_.next = revision;
     } else {
       if (revision_bytes_ < request_.bytes_max) return false;
@@ -161,27 +216,43 @@ class ChunkBuilder {
     }
     if (Begins(found->revision)) {
       chunk_.revisions.push_back({found->revision.main, {}});
-      revision_bytes_ = 0;
+      revision_bytes_ = response_bytes_ = 0;
     }
     const size_t bytes = HeldBytes(event, /*with_prev=*/true);
     held_bytes_ += bytes;
     revision_bytes_ += bytes;
-    chunk_.revisions.back().events.push_back(std::move(event));
+    response_bytes_ += WatchEventBytes(event.is_delete, event.kv.size(), event.prev_kv.size());
+    std::vector<Event>& events = chunk_.revisions.back().events;
+    events.push_back(std::move(event));
+    // A short event takes several times its length until it is encoded.
+    if (encodes() && found->revision.main == request_.from.main &&
+        revision_bytes_ - encoded_held_bytes_ >= request_.bytes_max) {
+      EncodeHeldEvents();
+    }
     return absl::OkStatus();
   }
 
-  void Encode(const RevisionEvents& revision) {
+  // Moves the events of the only revision to the end of its response.
+  void EncodeHeldEvents() {
+    RevisionEvents& revision = chunk_.revisions.front();
+    if (!chunk_.encoded) {
+      chunk_.encoded = {revision.revision, {}, {}};
+      encodes_prev_ =
+          request_.queries.front().filter.prev_kv && revision.revision > history_.CompactRevision();
+    }
     EventMatch match;
     for (uint32_t i = 0; i < revision.events.size(); ++i) match.Add(revision, i);
-    EventFilter filter = request_.queries.front().filter;
-    // A compaction during the read may have taken some of the previous pairs (WATCH-029).
-    filter.prev_kv &= revision.revision > history_.CompactRevision();
-    EventBodies bodies;
-    chunk_.encoded = {revision.revision, match.SizeFor(filter),
-                      bodies.Encode(match.runs(), {filter}).front()};
+    const EventFilter filter{.prev_kv = encodes_prev_};
+    const EventsSize size = match.SizeFor(filter);
+    chunk_.encoded->size.count += size.count;
+    chunk_.encoded->size.bytes += size.bytes;
+    chunk_.encoded->body.Append(EventBodies().Encode(match.runs(), {filter}).front());
+    revision.events.clear();
+    encoded_held_bytes_ = revision_bytes_;
   }
 
   void CountQueries() {
+    if (encodes()) return chunk_.query_bytes.push_back(response_bytes_);
     for (const Event& event : chunk_.revisions.front().events) {
       VisitQueries(request_.from.main, event.is_delete, event.key, [&event](QueryState& state) {
         state.bytes += HeldBytes(event, state.query->filter.prev_kv);
@@ -197,6 +268,14 @@ class ChunkBuilder {
   HistoryChunk chunk_;
   size_t held_bytes_ = 0;      // of the chunk
   size_t revision_bytes_ = 0;  // of its last revision
+  size_t response_bytes_ = 0;  // of that revision's events in a response
+  size_t encoded_held_bytes_ = 0;  // the part of revision_bytes_ that is encoded
+  bool encodes_prev_ = false;
+
+  // Of a long revision that is read by its map.
+  std::vector<RevisionMap::Part> parts_;
+  size_t next_part_ = 0;
+  int64_t part_end_ = INT64_MAX;
 
   // Of the present scan.
   std::vector<Found> found_;

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "mvcc/revision.h"
 #include "mvcc/watch/event_matcher.h"
 #include "mvcc/watch/history_reader.h"
+#include "mvcc/watch/revision_map.h"
 #include "mvcc/watch/watcher_group.h"
 #include "server/base/reply.h"
 
@@ -37,8 +39,15 @@ struct HistoryRequest {
   size_t first_revision_bytes_max = 0;
   std::vector<HistoryQuery> queries;
   // Applies to a single query whose watchers take whole revisions. A chunk with this many bytes of
-  // one revision has no events: it is either encoded, or cut and unusable.
+  // one revision has no events: it is either encoded, or cut and unusable. If this is set,
+  // `first_revision_bytes_max` counts the bytes of the response.
   size_t encoded_bytes_min = SIZE_MAX;
+  // A revision with more records is long. The chunk ends before it, unless it is that of `from`.
+  size_t long_revision_events = SIZE_MAX;
+  // The revision of `from` is known to be long. The chunk has that revision only, and reads the
+  // parts that `map` names. The read makes the map if it is null.
+  bool from_is_long = false;
+  std::shared_ptr<const RevisionMap> map = nullptr;
 };
 
 struct HistoryChunk {
@@ -60,6 +69,10 @@ struct HistoryChunk {
   };
   // In place of `revisions`.
   std::optional<Encoded> encoded = std::nullopt;
+
+  // The long revision that it has met, or 0, and the map if the read has used one.
+  int64_t long_revision = 0;
+  std::shared_ptr<const RevisionMap> map = nullptr;
 };
 
 HistoryChunk ReadHistory(const HistoryReader& history, const HistoryRequest& request);

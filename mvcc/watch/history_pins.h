@@ -1,6 +1,7 @@
 #pragma once
 
-// Keeps compacted history for watchers that were up to date and have fallen behind.
+// Keeps compacted history for watchers that are behind, if they were up to date or their stream
+// has got events.
 //
 // A watcher buffers nothing, so it can fall behind even if its client is fast: after a deferred
 // deletion, while a prev_kv is read from disk, or while another response fills its stream. A
@@ -18,7 +19,8 @@ namespace etcdd::mvcc {
 
 // A pin expires this long after the compaction.
 inline constexpr int kPinSecondsMax = 60;
-// The limit instead, while the watcher waits for its client or for memory.
+// It expires earlier if the watcher waits for its client or for memory, and the client has taken
+// nothing for this long.
 inline constexpr int kBlockedPinSecondsMax = 10;
 // Replaces kBlockedPinSecondsMax while a request waits for the removal; etcdctl gives up after 5 s.
 inline constexpr int kAwaitedPinSecondsMax = 3;

@@ -108,7 +108,7 @@ void WatchHub::OnCompaction(int64_t previous) { pins_->OnCompaction(previous); }
 void WatchHub::FallBehind(Watcher* watcher, int64_t next_revision) {
   state_->synced.Remove(watcher->range, watcher);
   watcher->next_revision = next_revision;
-  watcher->was_synced = true;
+  watcher->is_served = true;
   catch_up_->Add(watcher);
 }
 
@@ -181,7 +181,7 @@ void WatchHub::CheckInvariants() const {
       }
     }
     ETCDD_CHECK(parked == stream->parked().size());
-    ETCDD_CHECK(parked == 0 || !stream->writable());
+    ETCDD_CHECK(parked == 0 || !stream->writable() || catch_up_->IsWaking(*stream));
   }
   ETCDD_CHECK(watchers == state_->watchers && synced == state_->synced.size());
   ETCDD_CHECK(state_->ring.next() == state_->current_revision + 1);

@@ -49,6 +49,8 @@ struct WatchHubOptions {
   size_t history_read_bytes_max = 4u << 20;
   // Watches served together by one piece of work.
   size_t catch_up_watchers_max = 512;
+  // A revision with more events is long: watches that differ read only their parts of it.
+  size_t long_revision_events = 2048;
   // Watches that differ need responses of their own. A piece of work ends with the revision at
   // which these take so many bytes; the first watch does not count.
   size_t catch_up_piece_bytes_max = 4u << 20;

@@ -27,6 +27,7 @@ struct Watcher {
     kOld,      // behind, waits to be served from history
     kReading,  // behind, its piece of history is being read
     kHeld,     // behind, and history does not have its next revision yet
+    kEnding,   // behind, and its next revision is too long; waits for a later one to name
     kDead,     // ended by a compaction; only its id is still taken (WATCH-020)
   };
 
@@ -61,12 +62,13 @@ struct Watcher {
   // The history it reads while a compaction has overtaken it (history_pins.h); else null.
   std::shared_ptr<const HistoryReader> pinned;
   int pinned_seconds = 0;
-  // It has fallen behind after it was synced.
-  bool was_synced = false;
+  // It has been sent events, or has fallen behind after it was synced.
+  bool is_served = false;
 
   size_t group_index = 0;                    // kSynced
-  std::list<Watcher*>::iterator queue_place;  // kParked, kRecent, kOld, kHeld
-  size_t reading_index = 0;                  // kReading
+  std::list<Watcher*>::iterator queue_place;  // kParked, kRecent, kOld, kHeld, kEnding
+  uint32_t reading_index = 0;                 // kReading
+  uint32_t too_long_bytes = 0;                // kEnding
   // EventMatcher's.
   int64_t touched_revision = 0;
   size_t touched_index = 0;

@@ -175,12 +175,13 @@ void WatchStream::EndTooLong(Watcher* watcher, int64_t revision, size_t bytes) {
   ETCDD_LOG(kWarn, "a watch ends as compacted, because one revision does not fit",
             {{"client", sink_->CallerName()}, {"revision", revision}, {"bytes", bytes}});
   // The Go client drops a reason alone, and Kubernetes would repeat the watch instead of listing.
+  // Clients take compact_revision as a revision that the store has reached.
   Cancel(watcher->id,
          absl::StrCat(kExhausted, "the events of revision ", revision, " take at least ", bytes,
                       " bytes, and this member has memory for ",
                       state_->RevisionBytesMax(sink_->copies()),
                       " in one response; watch with fragment, or from a later revision"),
-         revision + 1);
+         std::min(revision + 1, state_->current_revision));
 }
 
 void WatchStream::EndCompacted(Watcher* watcher) {
@@ -219,7 +220,8 @@ void WatchStream::OnWritable() {
 
 void WatchStream::SendEvents(Watcher* watcher, std::string_view header_field,
                              const OutgoingEvents& events) {
-  watcher->had_event = true;
+  watcher->had_event = watcher->is_served = has_sent_events_ = true;
+  stall_.Reset();
   state_->events_sent += events.size.count;
   // On the stack, since this runs for each watcher of each event.
   absl::FixedArray<char> buffer(header_field.size() + kWatchIdBytesMax);

@@ -19,6 +19,7 @@
 
 #include "server/base/bytes.h"
 #include "server/base/reply.h"
+#include "server/base/stall_count.h"
 #include "server/base/strand.h"
 
 namespace etcdd::mvcc {
@@ -42,6 +43,8 @@ class WatchSink {
   virtual bool SendReply(base::Reply reply) { return Send(std::string(std::move(reply)), {}); }
   // How many times the length of a response it takes to send one.
   virtual size_t copies() const { return 1; }
+  // The bytes of responses that the client's socket has not taken yet.
+  virtual size_t unsent_bytes() const { return 0; }
   // The memory of the stream's watches has changed by so many bytes.
   virtual void CountWatches(int64_t /*change*/) {}
   // Who the client is, for reports; empty for a watch of the member itself.
@@ -92,6 +95,7 @@ class WatchStream {
     return writable_ && (in_parts_ == nullptr || IsInParts(watcher));
   }
   bool IsInParts(const Watcher& watcher) const { return in_parts_ == &watcher; }
+  Watcher* in_parts() const { return in_parts_; }
   // Sends events of `watcher` in one response, or in several when it asked for fragments and the
   // response is long (WATCH-040).
   // Requires: WritableFor(*watcher), and the events are its next ones.
@@ -107,6 +111,10 @@ class WatchStream {
   void EndCompacted(Watcher* watcher);
   // Watchers that wait for OnWritable; CatchUp's.
   std::list<Watcher*>& parked() { return parked_; }
+  // HistoryPins counts the seconds.
+  base::StallCount& stall() { return stall_; }
+  bool has_sent_events() const { return has_sent_events_; }
+  uint64_t number() const { return number_; }
   const WatchSink& sink() const { return *sink_; }
   // By id.
   const std::map<int64_t, std::unique_ptr<Watcher>>& watchers() const { return watchers_; }
@@ -136,6 +144,8 @@ class WatchStream {
 
   std::map<int64_t, std::unique_ptr<Watcher>> watchers_;
   std::list<Watcher*> parked_;
+  base::StallCount stall_;
+  bool has_sent_events_ = false;
   bool writable_ = true;
   bool sending_ = false;  // within WatchSink::Send
   // The watcher that is between two fragments. Clients join the fragments of a stream, not those of

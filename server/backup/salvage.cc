@@ -27,6 +27,7 @@
 #include "server/config/backend_dir.h"
 #include "server/datadir/bootstrap_id_file.h"
 #include "server/datadir/reuse_note.h"
+#include "server/health/advice.h"
 #include "server/membership/cluster.h"
 #include "server/start/applied_revision.h"
 #include "server/start/bootstrap.h"
@@ -115,7 +116,12 @@ class Salvager {
       if (rebuilds_) return ReadIdentity();
       ETCDD_RETURN_IF_ERROR(ReadLogAfter(facts_.index));
     }
-    ETCDD_RETURN_IF_ERROR(found);
+    if (!found.ok()) {
+      return absl::NotFoundError(
+          absl::StrCat("the database ", current.path,
+                       " is missing or empty, and the WAL does not have the whole history. See ",
+                       server::kPageOnRestoring));
+    }
     report_.lost.insert(report_.lost.end(), store_.findings.begin(), store_.findings.end());
     if (log_.last_index > facts_.index) ETCDD_RETURN_IF_ERROR(FindLastRevision());
     index_ = applies_log_ ? facts_.index : std::max(facts_.index, log_.end_index);

@@ -98,6 +98,8 @@ absl::StatusOr<bool> MayHaveOpenedAccess(base::FileSystem& fs, const server::Dat
                                          const mvcc::View& readable, const Loss& loss,
                                          const auth::AuthStore& saved) {
   using enum apply::AuthRequestKind;
+  if (MayLackChangeOfAccess(fs, dir, loss.applied_index)) return true;
+  if (!loss.has_auth_records) return false;
   bool had_users = saved.enabled() || !saved.UserList().empty();
   std::set<size_t> puts;
   VisitRequests(fs, dir, [&](uint64_t /*index*/, const apply::InternalRequest& request) {
@@ -107,11 +109,10 @@ absl::StatusOr<bool> MayHaveOpenedAccess(base::FileSystem& fs, const server::Dat
     // Only writes count, because members call themselves root for their own requests.
     VisitWrites(request, [&](std::string_view key, std::string_view value) {
       had_users |= !request.username.empty();
-      if (loss.has_auth_records && !value.empty()) puts.insert(HashOfPair(key, value));
+      if (!value.empty()) puts.insert(HashOfPair(key, value));
     });
   });
-  if (had_users) return loss.has_auth_records || MayLackChangeOfAccess(fs, dir, loss.applied_index);
-  if (!loss.has_auth_records) return false;
+  if (had_users) return true;
   ETCDD_ASSIGN_OR_RETURN(const bool was_off, HasStoredPut(readable, puts));
   return !was_off;
 }

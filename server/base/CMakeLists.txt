@@ -38,7 +38,9 @@ etcdd_library(
     log/log_sampler.cc
     json.cc
     disk/disk_budget.cc
+    disk/mount_table.cc
     disk/permissions.cc
+    threads/small_pages.cc
   HEADERS
     json.h
     abseil.h
@@ -56,6 +58,7 @@ etcdd_library(
     disk/error_number.h
     disk/files.h
     disk/held_paths.h
+    disk/mount_table.h
     disk/permissions.h
     disk/volume.h
     disk/write_again.h
@@ -77,6 +80,7 @@ etcdd_library(
     recent_clock.h
     reply.h
     retry_elsewhere.h
+    stall_count.h
     write_answer.h
     reply_pieces.h
     seccomp.h
@@ -91,6 +95,7 @@ etcdd_library(
     text/typed_text.h
     text/utf8.h
     threads/arenas.h
+    threads/small_pages.h
     threads/loop_arena.h
     threads/low_priority.h
     threads/pausable_work.h

@@ -47,6 +47,7 @@ enum class ConditionKind : uint8_t {
   kAuditLogLosesLines,
   kLogLosesLines,
   kBackupTwoClusters,
+  kBackupEnded,
   kBackupFails,
   kBackupDamaged,
   kBackupNotRestorable,

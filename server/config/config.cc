@@ -242,6 +242,14 @@ absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(const std::string
   return members;
 }
 
+std::vector<std::string> PeerUrlsOf(const std::vector<InitialMember>& members) {
+  std::vector<std::string> urls;
+  for (const InitialMember& member : members) {
+    for (std::string& url : UrlTexts(member.peer_urls)) urls.push_back(std::move(url));
+  }
+  return urls;
+}
+
 std::string InitialClusterText(const std::vector<InitialMember>& members) {
   std::vector<std::string> pairs;
   for (const InitialMember& member : members) {

@@ -36,6 +36,7 @@ struct BackupConfig {
   bool restores_if_empty = false;  // with `auto`, when all members are empty
   std::string restore_timeline;
   bool is_read_only = false;
+  bool has_ended = false;  // --confirm-no-backup
 };
 
 // One entry of --initial-cluster.
@@ -153,6 +154,8 @@ struct Config {
   bool unsafe_no_fsync = false;
   bool force_new_cluster = false;
   uint64_t force_bump_revisions = 0;  // counts only with force_new_cluster
+  // The member serves data with this bootstrap id beside any other cluster (membership/meeting.h).
+  std::optional<uint64_t> served_bootstrap_id;
   // Goes on with a data directory of etcd, keeping its files aside.
   bool take_over_etcd_data = false;
   // Threads for TLS with clients besides the loop; negative: by processors.
@@ -286,6 +289,7 @@ inline constexpr uint64_t kElectionTimeoutMaxMs = 50000;
 // "name=url,name=url": members sorted by name, URLs of one name collected.
 absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(const std::string& text);
 std::string InitialClusterText(const std::vector<InitialMember>& members);
+std::vector<std::string> PeerUrlsOf(const std::vector<InitialMember>& members);
 
 // The rules for a member that starts without a WAL, on top of Validate: it is listed under its own
 // name, and no URL is listed twice. Unless it joins with `existing`, it is listed with exactly the

@@ -86,9 +86,34 @@ absl::Status DaemonBackup::Open() {
   return absl::OkStatus();
 }
 
-void DaemonBackup::Start(MemberRun* run) {
-  if (store_ == nullptr) return;
+void DaemonBackup::CheckBackupHasEnded() {
   const Config& config = *parts_.config;
+  const std::string snap_dir = DataDir(config.data_dir, config.wal_dir).SnapDir();
+  std::optional<archive::LocalRecord> record = archive::ReadLocalRecord(*parts_.fs, snap_dir);
+  if (!record.has_value() || record->url_hash == 0) return;
+  if (config.backup.has_ended) {
+    record->url_hash = 0;
+    const absl::Status written = archive::WriteLocalRecord(*parts_.fs, snap_dir, *record);
+    if (written.ok()) return;
+    ETCDD_LOG(kWarn, "failed to record --confirm-no-backup; give it at the next start too",
+              {base::LogField(written)});
+    return;
+  }
+  ended_ = absl::StrCat("its data was backed up in timeline ", record->timeline.Name());
+  ETCDD_LOG(kWarn,
+            "this member has had a --backup-url, and runs without a backup. Give it the flag "
+            "again, or start it once with --confirm-no-backup",
+            {{"timeline", record->timeline.Name()}});
+}
+
+void DaemonBackup::Report(base::Conditions* out) const {
+  if (!ended_.empty()) out->push_back({base::ConditionKind::kBackupEnded, ended_});
+}
+
+void DaemonBackup::Start(MemberRun* run) {
+  const Config& config = *parts_.config;
+  if (config.backup.url.empty()) CheckBackupHasEnded();
+  if (store_ == nullptr) return;
   const DataDir dir(config.data_dir, config.wal_dir);
   archive::Directory directory{
       parts_.fs, dir, archive::DirectoryFingerprint(*scratch_fs_, dir.SnapDir(), config.name),

@@ -1,7 +1,7 @@
 #pragma once
 
 // Continuous backup with real threads, a real store and real scratch space. Without --backup-url it
-// does nothing and starts no thread.
+// starts no thread, and only reports a member that has had the flag.
 //
 //   backup.Open();                 // before the member opens its files
 //   backup.Start(&run);            // before the member starts
@@ -22,6 +22,7 @@
 #include "server/backup/archive/shipping/member_source.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/clock.h"
+#include "server/base/condition.h"
 #include "server/base/file_system.h"
 #include "server/base/metrics.h"
 #include "server/base/random.h"
@@ -64,7 +65,10 @@ class DaemonBackup {
   // nullopt: backups are off.
   std::optional<archive::Status> status() const;
 
+  void Report(base::Conditions* out) const;
+
  private:
+  void CheckBackupHasEnded();
   archive::Options MakeOptions(const MemberRun& run) const;
   std::vector<archive::Peer> Peers() const;
   absl::Status CheckKeyFile() const;
@@ -84,6 +88,7 @@ class DaemonBackup {
   LocalMember* server_ = nullptr;
   const Overview* overview_ = nullptr;
   std::string scratch_dir_;
+  std::string ended_;  // the detail of ConditionKind::kBackupEnded; empty: it does not hold
   // It may lie outside of the member's directories.
   const std::unique_ptr<base::FileSystem> scratch_fs_ = base::NewPosixFileSystem();
   std::unique_ptr<base::Strand> shipping_;

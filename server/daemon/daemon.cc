@@ -349,6 +349,7 @@ class Daemon {
     clients_.Report(out);
     dispatcher_->authorizer().Report(out);
     audit_log_.Report(out);
+    backup_.Report(out);
     if (config_.backup.is_read_only) {
       out->push_back({base::ConditionKind::kBackupBehind,
                       "this member has --backup-read-only, which is only for rehearsals"});

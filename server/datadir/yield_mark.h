@@ -1,8 +1,8 @@
 #pragma once
 
-// Reads and writes member/snap/etcdd.yielded. It records that the member's cluster was created
-// empty and has met the cluster that it came from, so that the member does not serve after a
-// restart either, when those peers may be down. Older releases ignore the file.
+// Reads and writes member/snap/etcdd.yielded. It records that the member has stopped for another
+// cluster (membership/meeting.h), so that it does not serve after a restart either, when those
+// peers may be down.
 //
 // Blocks.
 

@@ -131,6 +131,10 @@ std::string StepText(RemedyStep step, const Setup& setup) {
       return RunText("etcddutl snapshot export ", ShellWord(setup.data_dir), wal, " FILE");
     case RemedyStep::kDeleteMark:
       return RunText("rm ", ShellWord(setup.mark));
+    case RemedyStep::kNameBootstrapId:
+      return absl::StrCat(
+          setup.is_service ? "add ETCD_SERVE_BOOTSTRAP_ID=" : "add --serve-bootstrap-id=",
+          base::LogId(setup.bootstrap_id), " to its settings");
     case RemedyStep::kStart:
       break;
   }
@@ -176,6 +180,8 @@ std::vector<RemedyStep> StepsOf(Remedy remedy, const Setup& setup) {
       return {kStop, kSalvage};
     case Remedy::kExportSnapshot:
       return {kExportSnapshot};
+    case Remedy::kServeOwnData:
+      return {kStop, kNameBootstrapId, kStart};
     case Remedy::kListAllMembers:
       return {kStop, kListMembers, kStart};
     case Remedy::kUpdateAddress:

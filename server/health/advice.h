@@ -55,6 +55,7 @@ struct Setup {
   std::optional<uint64_t> listed_id = std::nullopt;
   std::string mark = {};      // the file of Remedy::kDeleteMark
   std::string timeline = {};  // that a remedy for the archive reads, keeps or deletes
+  uint64_t bootstrap_id = 0;  // of the data that Remedy::kServeOwnData keeps
 };
 
 Setup SetupOf(const Config& config, std::optional<uint64_t> listed_id = std::nullopt);
@@ -71,6 +72,7 @@ enum class Remedy : uint8_t {
   kSalvage,
   kExportSnapshot,
   kDeleteMark,      // deletes a file that keeps a start or a repair from going on
+  kServeOwnData,    // lets a member serve that has yielded to another cluster
   kListAllMembers,  // lets an empty member with `auto` find its cluster
   kUpdateAddress,   // makes the cluster list the member at Setup::peer_urls; needs a quorum
   // These let empty members with `auto` create an empty cluster.
@@ -100,6 +102,7 @@ enum class RemedyStep : uint8_t {
   kSalvage,
   kExportSnapshot,
   kDeleteMark,
+  kNameBootstrapId,
   kStart,
   kPromoteMember,  // with `auto`, a learner promotes itself
   kUpdateAddress,

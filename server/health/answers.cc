@@ -132,7 +132,7 @@ v1::Answer AnswerRestore(const v1::OverviewResponse& overview, const v1::BackupV
   return Yes(absl::StrCat(
       "a dry run on ", absl::StrJoin(checked, ", "), " found the files at ",
       UtcText(dry_run->check_time()), ", and a restore test passed at ", UtcText(tested_at),
-      ". Inside the period, a time near a restart, an outage or a clock step may be refused; "
+      ". Inside the period, a time near a restart or an outage may be refused; "
       "--revision works there. Keep the settings and any key file off the members; that was not "
       "checked"));
 }

@@ -137,6 +137,9 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"backup_two_clusters", kCritical,
        "Two clusters with the same past are live, and both write to the backup.",
        "Stop the one that clients must not use (docs/backup.md, \"When doctor warns\")."},
+      {"backup_ended", kWarning, "The member has had a --backup-url, and runs without one.",
+       "Give it the flag again; `kubeadm upgrade` without --patches drops it. If it is to have no "
+       "backup, start it once with --confirm-no-backup."},
       {"backup_fails", kWarning, "The member cannot write to the backup.",
        "Check the permissions, credentials and free space of --backup-url (docs/backup.md)."},
       {"backup_damaged", kWarning,

@@ -31,6 +31,7 @@ class AmendedExchange : public net::Http1Exchange {
   }
   bool Write(std::string chunk) override { return inner_->Write(std::move(chunk)); }
   bool WriteChunk(net::OutputBuffer* chunk) override { return inner_->WriteChunk(chunk); }
+  size_t unsent_bytes() const override { return inner_->unsent_bytes(); }
   void Disconnect() override { inner_->Disconnect(); }
   void End() override { inner_->End(); }
   void OnWritable(absl::AnyInvocable<void()> callback) override {

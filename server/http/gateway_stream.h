@@ -39,6 +39,9 @@ class GatewayStream final : public GatewayContext<rpc::Stream>,
   bool Send(std::string head, const base::Bytes& tail) override;
   // Made whole, as JSON in a string that grows, and in the connection's output.
   size_t copies() const override { return 4; }
+  size_t unsent_bytes() const override {
+    return exchange_ == nullptr ? 0 : exchange_->unsent_bytes();
+  }
   bool writable() const override { return exchange_ != nullptr && !send_blocked_; }
   void Finish(absl::Status status) override;
 

@@ -10,7 +10,6 @@
 namespace etcdd::server {
 namespace {
 
-using membership::Kinship;
 using membership::Member;
 using membership::Verdict;
 
@@ -58,11 +57,13 @@ bool IsMeantForSameMembers(const Config& config, const LogFacts& own, const Surv
 
 membership::Meeting MeetingWith(const Config& config, const OnlyVoter& own, const Survey& peers,
                                 const SurveyedPeer& peer) {
+  const bool expects_other = IsMeantForSameMembers(config, own.log, peers, peer);
   membership::Meeting meeting{.own = own.side,
                               .other = membership::SideOf(peer.identity),
-                              .expects_other = config.IsAuto()};
-  if (IsMeantForSameMembers(config, own.log, peers, peer)) meeting.kinship = Kinship::kSameMembers;
-  if (IsRivalHistory(own, peer)) meeting.kinship = Kinship::kSamePast;
+                              .has_same_past = IsRivalHistory(own, peer),
+                              .has_place_for_other = expects_other,
+                              .expects_other = expects_other,
+                              .is_overruled = config.served_bootstrap_id == own.side.history.value};
   const Member* const listed = ListedAtOwnUrls(config, peer);
   meeting.own.knows_other = own.log.removed_ids.contains(peer.identity.member_id);
   meeting.other.knows_other = listed != nullptr && !listed->client_urls.empty();
@@ -72,7 +73,7 @@ membership::Meeting MeetingWith(const Config& config, const OnlyVoter& own, cons
 
 // The first words of each case are released.
 std::string Evidence(const membership::Meeting& meeting, const SurveyedPeer& peer) {
-  if (meeting.kinship == Kinship::kSamePast) {
+  if (meeting.has_same_past) {
     return peer.Label() + " has gone on from the same past without it";
   }
   if (peer.members.size() <= 1) return peer.Label() + " holds another one";

@@ -1,7 +1,7 @@
 #pragma once
 
 // Turns what the peers of --initial-cluster have answered into meetings of two histories, for a
-// member that is the only voter. Such a member dials nobody, so it must ask.
+// member that starts as the only voter. Such a member dials nobody, so it must ask.
 //
 // Values and pure functions.
 

@@ -8,9 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/health/advice.h"
-#include "server/lifecycle/listed_peers.h"
 #include "server/member/local_member.h"
-#include "server/membership/meeting.h"
 #include "server/start/peer_survey.h"
 #include "server/start/stop_reason.h"
 
@@ -28,28 +26,22 @@ bool IsOnlyVoter(const membership::Cluster& cluster) {
   return cluster.Voters() == std::vector<uint64_t>{cluster.local_member_id()};
 }
 
-// Requires: IsOnlyVoter.
-LogFacts LogFactsOf(const membership::Cluster& cluster) {
-  LogFacts log;
-  log.member_id = cluster.local_member_id();
-  log.voters = {log.member_id};
-  log.own_urls = cluster.member(log.member_id)->peer_urls;
-  for (const uint64_t id : cluster.Learners()) log.others.push_back(cluster.member(id)->peer_urls);
-  for (const uint64_t id : cluster.removed_ids()) log.removed_ids.insert(id);
-  return log;
+// A member that was replaced has a new id, and keeps its URL.
+bool IsListedAs(const membership::Member& listed, const PeerIdentity& peer) {
+  return listed.id == peer.member_id ||
+         membership::ShareUrl(membership::UrlsTag(listed.peer_urls), peer.urls_tag);
 }
 
-membership::LocalFacts LocalFactsOf(const membership::Cluster& cluster, const PeerIdentity& other) {
-  membership::LocalFacts facts{.is_alone = IsOnlyVoter(cluster) && cluster.removed_ids().empty(),
-                               .knows_other = cluster.IsRemoved(other.member_id)};
-  for (const membership::Member& one : cluster.members()) {
-    // A member that was replaced has a new id, and keeps its name.
-    const bool has_name = other.name_tag != 0 && membership::NameTag(one.name) == other.name_tag;
-    if (one.id != other.member_id && !has_name) continue;
-    facts.lists_other = true;
-    facts.knows_other |= !one.client_urls.empty();
-  }
-  return facts;
+bool Lists(const membership::Cluster& cluster, const PeerIdentity& peer) {
+  return std::ranges::any_of(cluster.members(),
+                             [&peer](const auto& one) { return IsListedAs(one, peer); });
+}
+
+bool HasHad(const membership::Cluster& cluster, const PeerIdentity& peer) {
+  return cluster.IsRemoved(peer.member_id) ||
+         std::ranges::any_of(cluster.members(), [&peer](const membership::Member& one) {
+           return IsListedAs(one, peer) && !one.client_urls.empty();
+         });
 }
 
 }  // namespace
@@ -57,15 +49,9 @@ membership::LocalFacts LocalFactsOf(const membership::Cluster& cluster, const Pe
 MeetingWatch::MeetingWatch(const Config* config, const RunParts* parts, LocalMember* server)
     : config_(*config), parts_(*parts), server_(server) {
   // The transport is in the middle of a request, so the server stops in a later iteration.
-  parts_.host->peer_client()->OnOtherHistory(
-      lifetime_.Guard([this](const PeerIdentity& told, const PeerIdentity& other) {
-        parts_.server.strand->Post(lifetime_.Guard([this, to = told.to, other] {
-          if (server_->stopped()) return;
-          // What this member has told may be outdated, as when it has founded its cluster since.
-          const PeerIdentity own = parts_.host->peer_client()->IdentityFor(to);
-          if (IsOfOtherHistory(own, other)) OnConnection(own, other);
-        }));
-      }));
+  parts_.host->peer_client()->OnOtherHistory(lifetime_.Guard([this](const PeerIdentity& other) {
+    parts_.server.strand->Post(lifetime_.Guard([this, other] { OnConnection(other); }));
+  }));
 }
 
 void MeetingWatch::Report(base::Conditions* out) const {
@@ -97,30 +83,19 @@ void MeetingWatch::WatchListedPeers() {
 void MeetingWatch::OnSurvey(Survey peers) {
   if (server_->stopped()) return;
   parts_.server.strand->PostAfter(kSurveyInterval, lifetime_.Guard([this] { WatchListedPeers(); }));
-  const membership::Cluster& cluster = server_->cluster();
-  if (!IsOnlyVoter(cluster)) return listed_peers_.clear();
-  listed_peers_ = peers;
+  listed_peers_ = IsOnlyVoter(server_->cluster()) ? std::move(peers) : Survey();
   // A peer that runs no raft tells no members. It waits for this member, if at all.
-  for (SurveyedPeer& peer : listed_peers_) {
-    if (peer.members.empty()) peer = {peer.name, peer.urls};
-  }
-  const OnlyVoter own{LogFactsOf(cluster),
-                      membership::SideOf(parts_.host->peer_client()->IdentityFor(0))};
-  const std::optional<ListedMeeting> met = MeetListedPeers(config_, own, listed_peers_);
-  if (!met.has_value() || met->verdict == membership::Verdict::kWaitAtStart) return;
-  if (met->verdict == membership::Verdict::kYield) return Yield(met->facts);
-  parts_.history->leftover = std::move(peers);
-  server_->Fail(RestartError(met->facts.evidence));
+  std::erase_if(listed_peers_, [](const SurveyedPeer& peer) { return peer.members.empty(); });
 }
 
-void MeetingWatch::OnConnection(const PeerIdentity& own, const PeerIdentity& other) {
-  if (other.activity != membership::Activity::kUntold) return;
+void MeetingWatch::OnConnection(const PeerIdentity& other) {
+  if (server_->stopped() || other.activity != membership::Activity::kUntold) return;
+  // Only a member that is ready knows that its cluster has no writes.
+  if (!server_->ready()) early_peers_[other.member_id] = other;
   // Until the WAL is applied, the member list may lack peers that this member knows.
-  if (!server_->ready() && server_->applied_index() < own.log_index) {
-    early_peer_ = other;
-  } else if (const std::optional<YieldMark> mark = Meet(own, other)) {
-    Yield(*mark);
-  }
+  const uint64_t log_index = parts_.host->peer_client()->IdentityFor(0).log_index;
+  if (!server_->ready() && server_->applied_index() < log_index) return;
+  if (const std::optional<YieldMark> mark = Meet(other)) Yield(*mark);
 }
 
 void MeetingWatch::OnUnlistedSender(uint64_t sender, bool is_leader) {
@@ -137,9 +112,8 @@ void MeetingWatch::OnUnlistedSender(uint64_t sender, bool is_leader) {
 
 bool MeetingWatch::MayServe() {
   std::optional<YieldMark> mark;
-  if (early_peer_.has_value()) {
-    const PeerIdentity own = parts_.host->peer_client()->IdentityFor(early_peer_->member_id);
-    if (IsOfOtherHistory(own, *early_peer_)) mark = Meet(own, *early_peer_);
+  for (const auto& [id, peer] : early_peers_) {
+    if (!mark.has_value()) mark = Meet(peer);
   }
   for (const auto& [sender, is_leader] : early_senders_) {
     if (!mark.has_value()) mark = MeetUnlistedSender(sender, is_leader);
@@ -149,23 +123,27 @@ bool MeetingWatch::MayServe() {
   return false;
 }
 
-std::optional<YieldMark> MeetingWatch::Meet(const PeerIdentity& own, const PeerIdentity& other) {
-  const membership::LocalFacts local = LocalFactsOf(server_->cluster(), other);
-  const membership::Meeting meeting = MeetingOf(own, other, local);
-  if (meeting.kinship == membership::Kinship::kStranger) return std::nullopt;
-  const std::string peer = "member " + base::LogId(other.member_id);
-  if (DecideMeeting(meeting) == membership::Verdict::kYield) {
-    return YieldMark{
-        other.to, meeting.own.has_writes && meeting.own.has_served,
-        absl::StrCat(local.is_alone ? "a cluster of one" : "a new cluster", ", but ", peer,
-                     " knows this member from another cluster: ", DescribeSides(meeting))};
-  }
+std::optional<YieldMark> MeetingWatch::Meet(const PeerIdentity& other) {
+  // What this member has told may be outdated, as when it has founded its cluster since.
+  const PeerIdentity own = parts_.host->peer_client()->IdentityFor(other.member_id);
+  if (!IsOfOtherHistory(own, other)) return std::nullopt;
+  membership::Meeting meeting = MeetingOf(own, other);
+  meeting.own.knows_other = HasHad(server_->cluster(), other);
+  if (std::optional<YieldMark> mark = Decide(meeting, other)) return mark;
+  // An address may have gone to a stranger. A member from before a failover stops when it is
+  // answered, and only the survivor dials without an id.
+  const bool is_related = meeting.has_same_past
+                              ? other.to == 0
+                              : meeting.has_same_cluster_id || ListsName(other, own) ||
+                                    Lists(server_->cluster(), other);
   // Without a quorum, a restored member never serves, but it may have the only copy of the data.
-  const bool is_unknown_restore =
-      OriginOf(other.bootstrap) == membership::Origin::kRestored && !meeting.own.knows_other;
-  if (!meeting.other.has_served && !is_unknown_restore) return std::nullopt;
-  GoOnApart(absl::StrCat(peer, " is of cluster ", base::LogId(other.cluster_id),
-                         " with other data: ", DescribeSides(meeting)));
+  const bool is_unknown_restore = OriginOf(other.bootstrap) == membership::Origin::kRestored &&
+                                  !HasHad(server_->cluster(), other);
+  if (is_related && (meeting.other.has_served || is_unknown_restore)) {
+    GoOnApart(absl::StrCat("member ", base::LogId(other.member_id), " is of cluster ",
+                           base::LogId(other.cluster_id),
+                           " with other data: ", DescribeSides(meeting)));
+  }
   return std::nullopt;
 }
 
@@ -175,18 +153,37 @@ std::optional<YieldMark> MeetingWatch::MeetUnlistedSender(uint64_t sender, bool 
     return std::nullopt;
   }
   const PeerIdentity own = parts_.host->peer_client()->IdentityFor(sender);
-  const std::string peer = "member " + base::LogId(sender);
-  const membership::UnlistedSender facts{
-      is_leader, parts_.host->peer_client()->HasToldHistory(sender, own.bootstrap)};
-  if (DecideOnUnlistedSender(membership::SideOf(own), facts) == membership::Verdict::kServe) {
-    GoOnApart(absl::StrCat(peer, " is of cluster ", base::LogId(own.cluster_id),
-                           " with other data: it lists this member, which has never had it"));
-    return std::nullopt;
+  // The transport has accepted its connection, so it runs etcd or has this member's history.
+  membership::Meeting meeting{.own = membership::SideOf(own),
+                              .other = {.leads = is_leader, .knows_other = true},
+                              .has_same_cluster_id = true};
+  if (parts_.host->peer_client()->HasToldHistory(sender, own.bootstrap)) {
+    meeting.other.history = own.bootstrap;
   }
-  return YieldMark{own.member_id, membership::SideOf(own).has_writes,
-                   absl::StrCat("a cluster of one with revision ", own.revision, ", but ", peer,
-                                " knows this member from another cluster, or from a later time "
-                                "than this disk has")};
+  std::optional<YieldMark> mark = Decide(meeting, {.member_id = sender, .to = own.member_id});
+  if (mark.has_value()) return mark;
+  GoOnApart(absl::StrCat("member ", base::LogId(sender), " is of cluster ",
+                         base::LogId(own.cluster_id),
+                         " with other data: it lists this member, which has never had it"));
+  return std::nullopt;
+}
+
+std::optional<YieldMark> MeetingWatch::Decide(membership::Meeting meeting,
+                                              const PeerIdentity& other) const {
+  const membership::Cluster& cluster = server_->cluster();
+  const bool is_alone = IsOnlyVoter(cluster) && cluster.removed_ids().empty();
+  meeting.has_place_for_other = is_alone || Lists(cluster, other);
+  meeting.is_overruled = config_.served_bootstrap_id == meeting.own.history.value;
+  if (DecideMeeting(meeting) != membership::Verdict::kYield) return std::nullopt;
+  const membership::BootstrapId& its = meeting.other.history;
+  const bool may_be_older_disk = !its.known() || its.value == meeting.own.history.value;
+  return YieldMark{
+      other.to, meeting.own.has_writes,
+      absl::StrCat(IsOnlyVoter(cluster) ? "a cluster of one" : "a cluster of several members",
+                   ", but member ", base::LogId(other.member_id),
+                   " knows this member from another cluster",
+                   may_be_older_disk ? ", or from a later time than this disk has" : "", ": ",
+                   DescribeSides(meeting))};
 }
 
 void MeetingWatch::GoOnApart(std::string detail) {

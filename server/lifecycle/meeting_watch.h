@@ -17,6 +17,7 @@
 #include "server/datadir/yield_mark.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/lifecycle/run_parts.h"
+#include "server/membership/meeting.h"
 #include "server/membership/peer_identity.h"
 #include "server/start/surveyed_peer.h"
 
@@ -29,10 +30,10 @@ class MeetingWatch {
   // The pointers must outlive this object. It hears of every peer connection with another history.
   MeetingWatch(const Config* config, const RunParts* parts, LocalMember* server);
 
-  // Decides on the peer that has dialled before the WAL was applied. False: the run is about to
-  // end. Requires: the server has just become ready.
+  // Decides on the peers that have dialled before. False: the run is about to end.
+  // Requires: the server has just become ready.
   bool MayServe();
-  // Also asks the peers of --initial-cluster, whenever this member is the only voter.
+  // Also asks the peers of --initial-cluster for Report, whenever this member is the only voter.
   // Requires: the server is ready.
   void WatchListedPeers();
   // See EtcdServerParts::on_unlisted_sender.
@@ -40,11 +41,12 @@ class MeetingWatch {
   void Report(base::Conditions* out) const;
 
  private:
-  void OnConnection(const membership::PeerIdentity& own, const membership::PeerIdentity& other);
-  // Reports the meeting if both sides go on. Otherwise returns why this member yields.
-  std::optional<YieldMark> Meet(const membership::PeerIdentity& own,
-                                const membership::PeerIdentity& other);
+  void OnConnection(const membership::PeerIdentity& other);
+  // These report the meeting if both sides go on. Otherwise they return why this member yields.
+  std::optional<YieldMark> Meet(const membership::PeerIdentity& other);
   std::optional<YieldMark> MeetUnlistedSender(uint64_t sender, bool is_leader);
+  std::optional<YieldMark> Decide(membership::Meeting meeting,
+                                  const membership::PeerIdentity& other) const;
   void GoOnApart(std::string detail);
   void OnSurvey(Survey peers);
   void Yield(const YieldMark& mark);
@@ -55,7 +57,7 @@ class MeetingWatch {
   // The last meeting in which both sides went on, and when that was.
   std::string apart_;
   absl::Duration apart_at_ = -absl::InfiniteDuration();
-  std::optional<membership::PeerIdentity> early_peer_;
+  std::map<uint64_t, membership::PeerIdentity> early_peers_;  // by member id
   std::map<uint64_t, bool> early_senders_;  // whether each has led
   Survey listed_peers_;                     // empty unless this member is the only voter
   joining::LogRateLimiter log_limiter_{parts_.host->clock()};

@@ -218,6 +218,11 @@ absl::Status MemberStart::Act(const StartStep& step) {
     case kYield:
       facts_.directory.yielded = step.mark;
       return WriteYieldMark(fs_, dir_, step.mark);
+    case kDropYieldMark:
+      ETCDD_LOG(kWarn, "this member serves its data again, because of --serve-bootstrap-id",
+                {{"detail", facts_.directory.yielded->evidence}});
+      facts_.directory.yielded.reset();
+      return base::RemoveDurably(fs_, YieldMarkPath(dir_));
     case kIgnoreForce:
       return IgnoreForceFlag(step.reason);
     case kPlanFailover:
@@ -250,13 +255,6 @@ absl::Status MemberStart::Act(const StartStep& step) {
 absl::Status MemberStart::ReadFiles() {
   ETCDD_ASSIGN_OR_RETURN(facts_.directory, ReadDirectory(fs_, config_, lock_ != nullptr));
   if (lock_ != nullptr && history_.yielded) facts_.directory.yielded = history_.yielded;
-  if (lock_ != nullptr && history_.leftover.has_value()) {
-    was_serving_ = true;
-    facts_.peers = std::exchange(history_.leftover, std::nullopt);
-    // The owner's file may still say that the member is not alone.
-    facts_.directory.members = ReadLogFacts(fs_, dir_).value_or(LogFacts());
-    ReadRevisionToShow();
-  }
   return absl::OkStatus();
 }
 
@@ -340,7 +338,7 @@ absl::Status MemberStart::DropUnusedLog() {
 }
 
 absl::Status MemberStart::AskPeers() {
-  ETCDD_ASSIGN_OR_RETURN(facts_.peers, SurveyAtStart(host_, config_, facts_, was_serving_));
+  ETCDD_ASSIGN_OR_RETURN(facts_.peers, SurveyAtStart(host_, config_, facts_));
   ReadRevisionToShow();
   return absl::OkStatus();
 }
@@ -409,6 +407,12 @@ absl::Status MemberStart::CheckNoTwin() {
     if (!config_.IsAuto() || !other.HasAnyOf(self.peer_urls)) continue;
     // The machines have swapped their addresses.
     if (StoredName(*storage_.backend()->NewView(), self.member_id) == config_.name) continue;
+    if (other.HasAnyOf(UrlTexts(config_.initial_advertise_peer_urls))) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "this member's name is ", config_.name, ", but its files and --initial-cluster have ",
+          other.name, " at its peer URL. Set --name (ETCD_NAME) to ", other.name,
+          ". The packaged service takes the host name by default, and that may have changed"));
+    }
     return absl::FailedPreconditionError(absl::StrCat(
         config_.data_dir, " holds the files of ", other.name, ", not of ", config_.name,
         ". Mount the right disk, or if the machines have swapped their addresses, swap them back. "

@@ -106,7 +106,6 @@ class MemberStart {
   std::optional<FailoverRecord> planned_failover_;
   std::optional<joining::Admission> new_place_;  // of a member without a WAL, once it is known
   std::optional<Config> discovered_;             // with the members and the token from discovery
-  bool was_serving_ = false;                     // until this process saw another cluster
   bool restarted_ = false;
   bool listens_for_clients_ = false;
   joining::LogRateLimiter log_limiter_{host_.clock()};

@@ -18,7 +18,6 @@
 #include "server/member/etcd_server_options.h"
 #include "server/start/bootstrap.h"
 #include "server/start/host.h"
-#include "server/start/surveyed_peer.h"
 
 namespace etcdd::server {
 
@@ -26,9 +25,6 @@ namespace etcdd::server {
 struct RunHistory {
   // No server has run yet, and the directory is the one that the process was started for.
   bool is_first_start = true;
-  // Set if the answers of the listed peers have ended the last run (meeting_watch.h). They count
-  // for the next start until those peers give others.
-  std::optional<Survey> leftover;
   std::optional<YieldMark> yielded;  // also if the disk has not taken the mark
   bool is_waiting = false;   // the member waits for a cluster, and has no data that it could serve
   bool began_empty = false;  // it started without data, and has joined or founded a cluster

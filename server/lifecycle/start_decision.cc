@@ -34,18 +34,18 @@ StartStep WaitForOtherUrls(const Config& config, const char* more) {
       kListOnlyItself);
 }
 
-StartStep WaitAsYielded(const Config& config, const YieldMark& mark) {
+StartStep DecideYielded(const Config& config, const YieldMark& mark, uint64_t bootstrap_id) {
+  if (config.served_bootstrap_id == bootstrap_id) return {StartAction::kDropYieldMark};
   Setup setup = SetupOf(config);
   if (mark.listed_id != 0) setup.listed_id = mark.listed_id;
-  setup.mark = YieldMarkPath(DataDir(config.data_dir));
+  setup.bootstrap_id = bootstrap_id;
   return {StartAction::kWait,
           absl::FailedPreconditionError(absl::StrCat(
               WhatItHolds(config, mark), ". If its disk is not mounted, stop it and mount the disk",
               ". To join the others, ", Advice(Remedy::kJoinAgain, setup),
               "; if they have no quorum, first see ", kPageOnQuorumLoss,
-              ". To serve this data instead, stop that cluster for good, ",
-              Advice(Remedy::kDeleteMark, setup), ". If both clusters are to run, see ",
-              kPageOnTwoClusters))};
+              ". To serve this data instead, ", Advice(Remedy::kServeOwnData, setup),
+              "; two clusters then run until you stop the other (", kPageOnTwoClusters, ")"))};
 }
 
 // nullopt: it is a locked directory of etcdd.
@@ -175,7 +175,7 @@ std::optional<StartStep> DecideLeftover(const Config& config, const StartFacts& 
       !dir.has_archive) {
     return StartStep{StartAction::kSetAsideUnused};
   }
-  if (dir.yielded) return WaitAsYielded(config, *dir.yielded);
+  if (dir.yielded) return DecideYielded(config, *dir.yielded, dir.history.value);
   if (!lacks_listed_members) return std::nullopt;
   // etcd's --force-new-cluster asks nobody.
   return !config.IsAuto() && facts.obeys_force_flag ? std::nullopt : DecideOnlyVoter(config, facts);

@@ -67,6 +67,7 @@ enum class StartAction : uint8_t {
   kAskPeers,
   kWait,   // waits, and asks the peers again
   kYield,  // writes StartStep::mark
+  kDropYieldMark,
   // The last step says who chooses the case.
   kJoinOrFound,  // joining::NextStep, by the peers and the archive
   kReady,        // ChooseCase

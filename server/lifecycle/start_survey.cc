@@ -37,8 +37,7 @@ bool HasStalled(Host& host, const SurveyedPeer& peer, absl::Duration timeout) {
 
 }  // namespace
 
-absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const StartFacts& facts,
-                                     bool was_serving) {
+absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const StartFacts& facts) {
   const OnlyVoter own = OnlyVoterOf(facts);
   const LogFacts& log = own.log;
   const std::optional<Survey>& earlier = facts.peers;
@@ -57,11 +56,7 @@ absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const Sta
     if (IsRivalHistory(own, last) && last.has_quorum) {
       if (is_silent || peer.bootstrap_id == last.bootstrap_id) peer = last;
     } else if (is_silent && last.kind == SurveyedPeer::Kind::kOtherCluster) {
-      const bool is_stray =
-          last.members.size() <= 1 || last.identity.data == membership::DataStatus::kUnused;
-      if (!was_serving || !is_stray || host.ProbePort(peer.urls, timeout) != Host::Port::kClosed) {
-        peer = last;
-      }
+      peer = last;
     } else if (is_silent && !peer.error.empty() && log.HasAlwaysBeenAlone()) {
       peer.is_undecided = HasStalled(host, peer, timeout);
     }

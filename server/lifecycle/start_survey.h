@@ -15,10 +15,7 @@
 namespace etcdd::server {
 
 // A silent peer that reported another cluster in `facts` keeps that answer: it may be restarting.
-// The answer is dropped only if this member `was_serving`, the peer's port is closed, and the peer
-// was alone or had no writes. An operator has then stopped a stray member.
-absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const StartFacts& facts,
-                                     bool was_serving);
+absl::StatusOr<Survey> SurveyAtStart(Host& host, const Config& config, const StartFacts& facts);
 
 // Tells the peers whose data this member holds, and that it will not serve that data.
 // Requires: Host::Listen was called.

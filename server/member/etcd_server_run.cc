@@ -57,6 +57,7 @@ void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) 
       self.log_term = own_.raft->node().EntryTerm(self.log_index).value_or(0);
       self.raft_term = raft_term();
       self.revision = store().revision();
+      self.leads = is_leader();
       self.name_tag = membership::NameTag(own_.options.name);
       self.token_tag = own_.options.token_tag;
       if (const membership::Member* own = cluster().member(self.member_id)) {

@@ -6,56 +6,40 @@
 namespace etcdd::membership {
 namespace {
 
-Verdict DecideForChosen(const MeetingSide& own, const MeetingSide& other) {
+bool MustYield(const Meeting& meeting) {
+  const MeetingSide& own = meeting.own;
+  const MeetingSide& other = meeting.other;
+  if (meeting.has_same_past || !other.knows_other) return false;
+  // Such a leader has a quorum that counts this member. Beside it, etcd exits or is overwritten.
+  const bool is_led = other.leads && meeting.has_same_cluster_id;
+  // A leader of the same history has gone on from this member's data: this disk is older.
+  if (is_led && other.history.known() && other.history.value == own.history.value) return true;
+  if (meeting.is_overruled || IsChosen(own)) return false;
+  // Both clusters have had both members, so the leader may be the one on an empty disk.
+  if (own.has_writes && own.knows_other && !IsChosen(other)) return false;
+  // Not OriginOf: an upgrade must not stop a cluster that an older release has created.
+  const bool is_unused = own.history.origin == Origin::kCreatedEmpty && !own.has_writes;
+  return is_led || (is_unused && meeting.has_place_for_other);
+}
+
+bool MustWaitAtStart(const Meeting& meeting) {
+  const MeetingSide& own = meeting.own;
+  const MeetingSide& other = meeting.other;
+  if (meeting.has_same_past) {
+    // Not OriginOf: a failover of an older release keeps the first revision of its past.
+    const Origin its = other.history.origin;
+    return !IsFailover(own.history.origin) || its == Origin::kUnknown || IsFailover(its);
+  }
+  if (!meeting.expects_other || meeting.is_overruled) return false;
+  if (!IsChosen(own)) {
+    return !own.knows_other && (!own.has_writes || other.has_writes || other.knows_other);
+  }
   // Nothing is at stake yet, and the restore may have been meant as a repair of one member.
-  if (!own.has_served && other.has_quorum && other.knows_other) return Verdict::kWaitAtStart;
-  if (!IsChosen(other)) return Verdict::kServe;
+  if (!own.has_served && other.has_quorum && other.knows_other) return true;
   // A restore does not begin below the cluster that it replaces.
   const bool is_later =
       !own.has_served || own.history.first_revision >= other.history.first_revision;
-  return is_later && other.knows_other ? Verdict::kServe : Verdict::kWaitAtStart;
-}
-
-// Whether the other side knows this member from before its cluster was created empty. It may also
-// know it from a later time: a disk can return after its member has served without it.
-bool HasLostItsPast(const MeetingSide& own, const MeetingSide& other) {
-  // Not OriginOf: an upgrade must not stop a cluster that an older release has created.
-  if (own.history.origin != Origin::kCreatedEmpty || !other.knows_other) return false;
-  // The data of a restore or a failover is older than its history.
-  // A clock may have been reset, so the revisions must agree with it.
-  const bool is_older =
-      other.history.origin == Origin::kCreatedEmpty &&
-      own.history.began_at_seconds < other.history.began_at_seconds &&
-      (own.revision == 0 ||
-       own.revision + static_cast<int64_t>(own.unapplied_entries) >= other.revision);
-  return !own.has_writes || (other.has_writes && !is_older);
-}
-
-// An address may have gone to a stranger, and a name or the default token may be in use twice.
-Kinship KinshipOf(const PeerIdentity& own, const PeerIdentity& other, const LocalFacts& local) {
-  using enum Kinship;
-  if (SharesRemovals(own, other)) {
-    // A member from before a failover addresses this one by id, and stops when it is answered.
-    return other.to == 0 && other.to_published == Published::kYes ? kSamePast : kStranger;
-  }
-  const auto match = [](uint64_t a, uint64_t b) { return a != 0 && a == b; };
-  // An answer is addressed to whoever has asked, so the id counts only if the sender lists it.
-  const auto lists = [&match](const PeerIdentity& sender, const PeerIdentity& addressee) {
-    return match(sender.to, addressee.member_id) && sender.to_published != Published::kUnknown;
-  };
-  const bool has_id = lists(other, own) || lists(own, other);
-  const bool has_name =
-      match(other.to_name_tag, own.name_tag) || match(own.to_name_tag, other.name_tag);
-  if (own.cluster_id != other.cluster_id &&
-      !(has_name && (has_id || match(own.token_tag, other.token_tag)))) {
-    return kStranger;
-  }
-  // Names such as "default" and the default token are too common to stop anybody.
-  const bool has_urls =
-      ShareUrl(other.to_urls_tag, own.urls_tag) || ShareUrl(own.to_urls_tag, other.urls_tag);
-  // Other voters than that member are somebody's choice, as after a new installation.
-  const bool may_be_accident = local.is_alone || local.lists_other;
-  return (has_id || (has_name && has_urls)) && may_be_accident ? kSameMembers : kSameNames;
+  return IsChosen(other) && !(is_later && other.knows_other);
 }
 
 const char* OriginText(Origin origin) {
@@ -99,29 +83,13 @@ bool IsChosen(const MeetingSide& side) {
 }
 
 Verdict DecideMeeting(const Meeting& meeting) {
-  const auto& [kinship, own, other, expects_other] = meeting;
-  if (kinship == Kinship::kStranger || kinship == Kinship::kSameNames) return Verdict::kServe;
-  if (kinship == Kinship::kSamePast) {
-    // Not OriginOf: a failover of an older release keeps the first revision of its past.
-    const Origin its = other.history.origin;
-    const bool is_later =
-        IsFailover(own.history.origin) && its != Origin::kUnknown && !IsFailover(its);
-    return is_later ? Verdict::kServe : Verdict::kWaitAtStart;
-  }
-  if (IsChosen(own)) return DecideForChosen(own, other);
-  if (own.knows_other) return Verdict::kServe;
-  if (HasLostItsPast(own, other)) return Verdict::kYield;
-  const bool has_only_writes = own.has_writes && !other.has_writes && !other.knows_other;
-  return expects_other && !has_only_writes ? Verdict::kWait : Verdict::kServe;
+  if (MustYield(meeting)) return Verdict::kYield;
+  return MustWaitAtStart(meeting) ? Verdict::kWaitAtStart : Verdict::kServe;
 }
 
-Verdict DecideOnUnlistedSender(const MeetingSide& own, const UnlistedSender& sender) {
-  // A sender of the same history was added after the restore or failover: this disk is older.
-  if (IsChosen(own) && !sender.has_own_history) return Verdict::kServe;
-  // A leader has a quorum that counts this member, and etcd exits beside one. Any other sender may
-  // be a forgotten machine.
-  const bool is_empty = own.history.origin == Origin::kCreatedEmpty && !own.has_writes;
-  return sender.leads || is_empty ? Verdict::kYield : Verdict::kServe;
+bool ListsName(const PeerIdentity& sender, const PeerIdentity& addressee) {
+  return sender.to_name_tag != 0 && sender.to_name_tag == addressee.name_tag &&
+         (sender.cluster_id == addressee.cluster_id || sender.token_tag == addressee.token_tag);
 }
 
 MeetingSide SideOf(const PeerIdentity& identity) {
@@ -131,14 +99,22 @@ MeetingSide SideOf(const PeerIdentity& identity) {
           .has_writes = identity.data != DataStatus::kUnused};
 }
 
-Meeting MeetingOf(const PeerIdentity& own, const PeerIdentity& other, const LocalFacts& local) {
-  Meeting meeting{KinshipOf(own, other, local), SideOf(own), SideOf(other)};
-  meeting.own.knows_other = local.knows_other;
+Meeting MeetingOf(const PeerIdentity& own, const PeerIdentity& other) {
+  Meeting meeting{.own = SideOf(own),
+                  .other = SideOf(other),
+                  .has_same_cluster_id = own.cluster_id == other.cluster_id,
+                  .has_same_past = SharesRemovals(own, other)};
+  // A member tells that it has no writes only once it serves.
+  meeting.own.has_writes &= own.bootstrap.state != BootstrapId::State::kFounding;
+  // A member that was replaced or has `auto` has another id than an empty disk would get.
+  const bool is_listed = other.to == own.member_id ||
+                         (ListsName(other, own) && ShareUrl(other.to_urls_tag, own.urls_tag));
   // A restore forgets who has served, but a person has named its members.
-  const bool has_named_this = IsChosen(meeting.other) && meeting.other.has_served &&
-                              other.to_published == Published::kNo &&
-                              other.to_name_tag == own.name_tag;
-  meeting.other.knows_other = other.to_published == Published::kYes || has_named_this;
+  const bool is_named =
+      IsChosen(meeting.other) && meeting.other.has_served && other.to_published == Published::kNo;
+  meeting.other.knows_other = is_listed && (other.to_published == Published::kYes || is_named);
+  // A leader that dials another id, or none, does not count this member in its quorum.
+  meeting.other.leads = other.leads && other.to == own.member_id;
   return meeting;
 }
 

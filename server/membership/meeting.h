@@ -1,8 +1,7 @@
 #pragma once
 
-// Decides who yields when two histories meet. A start and a serving member both call DecideMeeting,
-// with or without `auto` (ADR 0040). It goes by what each side has recorded. Where that cannot
-// tell, the operator sees both sides' revision and age, and decides.
+// Decides who yields when two histories meet. A start and a serving member both call DecideMeeting.
+// docs/reference/membership-rules.md states the rule, and ADR 0040 has its reasons.
 //
 // Values and pure functions.
 
@@ -16,11 +15,12 @@ namespace etcdd::membership {
 // What is known of one member and its cluster.
 struct MeetingSide {
   BootstrapId history = {};
-  int64_t revision = 0;            // 0: not known
+  int64_t revision = 0;            // only to be shown; 0: not known
   uint64_t unapplied_entries = 0;  // of its WAL, which `revision` does not count
   bool has_served = true;
   bool has_writes = true;   // false only if that is certain
   bool has_quorum = false;  // true only if that is certain
+  bool leads = false;       // it leads a cluster that lists the other side's member
   // The other side's member has served in this side's cluster, or was removed from it.
   bool knows_other = false;
 };
@@ -29,53 +29,38 @@ bool IsFailover(Origin origin);  // by the command, or by --force-new-cluster
 // Whether a person has made this data the cluster's, by a restore or a failover.
 bool IsChosen(const MeetingSide& side);
 
-// What the two sides have to do with each other.
-enum class Kinship : uint8_t {
-  kStranger,     // they have only an address in common
-  kSameNames,    // they have names or ids in common, but may be two installations
-  kSameMembers,  // two clusters were made for the same members
-  kSamePast,     // they were one cluster, and the other side has gone on without this member
-};
-
 struct Meeting {
-  Kinship kinship = Kinship::kStranger;
   MeetingSide own = {};
   MeetingSide other = {};
-  // This member is the only voter, and its settings put it into one cluster with the other member.
-  // Only `auto` makes --initial-cluster count after the first start.
+  bool has_same_cluster_id = false;
+  // They were one cluster, and one side has gone on without the other by a failover.
+  bool has_same_past = false;
+  // This member's cluster lists the other member's peer URL, or has never had another member.
+  bool has_place_for_other = false;
+  // This member is the only voter, has `auto`, and its list puts it into one cluster with the
+  // other.
   bool expects_other = false;
+  bool is_overruled = false;  // --serve-bootstrap-id names this member's history
 };
 
 // What this member does. No verdict deletes anything. A later one is stricter.
 enum class Verdict : uint8_t {
   kServe,        // the other side yields, or both go on apart
   kWaitAtStart,  // it goes on if it serves, but does not begin to serve beside the other side
-  kWait,         // it does not serve while the other side is there
   kYield,        // it does not serve again until an operator says so
 };
 
 Verdict DecideMeeting(const Meeting& meeting);
 
-// A member that sends raft messages to the only voter of a cluster that has never had it.
-struct UnlistedSender {
-  bool leads = false;
-  bool has_own_history = false;  // otherwise it tells none, as etcd
-};
-
-Verdict DecideOnUnlistedSender(const MeetingSide& own, const UnlistedSender& sender);
-
-// What a running member knows about itself and about the sender of an identity.
-struct LocalFacts {
-  bool is_alone = false;     // it is the only voter, and no member was ever removed
-  bool lists_other = false;  // by id or name, whether it has served or not
-  bool knows_other = false;  // as in MeetingSide
-};
-
 // The meeting of two running members, one of which has dialled the other. `own` is what this member
-// has told `other`. Requires: VerifyPeer has found another cluster or history.
-Meeting MeetingOf(const PeerIdentity& own, const PeerIdentity& other, const LocalFacts& local);
+// has told `other`. The caller adds what its member list and its settings show.
+// Requires: VerifyPeer has found another cluster or history.
+Meeting MeetingOf(const PeerIdentity& own, const PeerIdentity& other);
 
-// The side of the member that has sent `identity`, apart from its quorum and whom it knows.
+// Whether `sender` lists the name of `addressee`, and has its cluster id or its token.
+bool ListsName(const PeerIdentity& sender, const PeerIdentity& addressee);
+
+// The side of the member that has sent `identity`, apart from what it knows of the other side.
 MeetingSide SideOf(const PeerIdentity& identity);
 
 // Both sides' origin, age and revision, as a sentence without the full stop.

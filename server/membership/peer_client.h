@@ -83,13 +83,12 @@ class PeerClient {
   }
 
   // Who hears of connections with members of another history. It may not use the connection.
-  using MeetingSink = std::function<void(const membership::PeerIdentity& own,
-                                         const membership::PeerIdentity& other)>;
+  using MeetingSink = std::function<void(const membership::PeerIdentity& other)>;
   void OnOtherHistory(MeetingSink sink) { meetings_ = std::move(sink); }
   // The transport calls this with the two identities of a request or an answer that it refuses.
   void NoteRefused(const membership::PeerIdentity& own,
                    const membership::PeerIdentity& other) const {
-    if (meetings_ && membership::IsOfOtherHistory(own, other)) meetings_(own, other);
+    if (meetings_ && membership::IsOfOtherHistory(own, other)) meetings_(other);
   }
   // The transport calls this with the identity of a request that it accepts.
   void NoteAccepted(const membership::PeerIdentity& other) const {

@@ -17,7 +17,7 @@ using IdState = BootstrapId::State;
 // if it seeks a cluster. A member that tells of its data sends 18, and one that knows its origin
 // or tells its name sends all.
 constexpr size_t kCommonFields = 9;
-constexpr size_t kAllFields = 25;
+constexpr size_t kAllFields = 26;
 constexpr int kUrlBits = 16;
 using IdentityFields = std::array<uint64_t, kCommonFields>;
 
@@ -150,7 +150,8 @@ std::string EncodePeerIdentity(const PeerIdentity& identity) {
   for (const uint64_t one :
        {static_cast<uint64_t>(identity.bootstrap.origin),
         static_cast<uint64_t>(identity.bootstrap.began_at_seconds), identity.name_tag,
-        identity.to_name_tag, identity.token_tag, identity.urls_tag, identity.to_urls_tag}) {
+        identity.to_name_tag, identity.token_tag, identity.urls_tag, identity.to_urls_tag,
+        static_cast<uint64_t>(identity.leads)}) {
     absl::StrAppend(&text, " ", absl::Hex(one));
   }
   return text;
@@ -165,8 +166,8 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
   }
   const auto [cluster, member, to, state, value, revision, published, to_published, upgraded,
               activity, log_term, log_index, directory_id, proof, consent, raft_term, last_revision,
-              data, origin, began_at, name_tag, to_name_tag, token_tag, urls_tag, to_urls_tag] =
-      fields;
+              data, origin, began_at, name_tag, to_name_tag, token_tag, urls_tag, to_urls_tag,
+              leads] = fields;
   constexpr auto kPublishedMax = static_cast<uint64_t>(Published::kYes);
   if (count < kCommonFields || state > static_cast<uint64_t>(IdState::kKnown) ||
       published > kPublishedMax || to_published > kPublishedMax) {
@@ -194,7 +195,8 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
       to_name_tag,
       token_tag,
       urls_tag,
-      to_urls_tag};
+      to_urls_tag,
+      leads != 0};
 }
 
 PeerIdentity IdentityInHeaders(std::string_view identity_header, std::string_view cluster_header) {

@@ -131,6 +131,7 @@ struct PeerIdentity {
   uint64_t token_tag = 0;
   uint64_t urls_tag = 0;
   uint64_t to_urls_tag = 0;
+  bool leads = false;  // 1.5.0 does not tell it
 
   bool operator==(const PeerIdentity&) const = default;
 };

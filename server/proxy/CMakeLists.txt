@@ -25,12 +25,12 @@ etcdd_library(
     joined_watches.cc
     key_space.cc
     lease_service.cc
-    long_response.cc
     member_names.cc
     pages.cc
     plain_request.cc
     reply_cache.cc
     upstream.cc
+    slow_watches.cc
     watch_messages.cc
     watch_service.cc
   HEADERS
@@ -40,12 +40,12 @@ etcdd_library(
     joined_watches.h
     key_space.h
     lease_service.h
-    long_response.h
     member_names.h
     pages.h
     plain_request.h
     reply_cache.h
     upstream.h
+    slow_watches.h
     watch_messages.h
     watch_service.h
   DEPENDS

@@ -45,6 +45,18 @@ WatchSpec GuardFrom(const std::string& key) {
 struct SharedWatch {
   explicit SharedWatch(WatchSpec s) : spec(std::move(s)) {}
 
+  void Add(Watcher* watcher) {
+    watcher->shared_ = this;
+    watcher->index_ = watchers.size();
+    watchers.push_back(watcher);
+  }
+  void Remove(Watcher* watcher) {
+    watcher->shared_ = nullptr;
+    watchers.back()->index_ = watcher->index_;
+    watchers[watcher->index_] = watchers.back();
+    watchers.pop_back();
+  }
+
   void NoEventUpTo(int64_t revision) {
     next_revision = std::max(next_revision, revision + 1);
     for (Watcher* const watcher : watchers) {
@@ -71,6 +83,9 @@ struct SharedWatch {
   // The fragments of a response whose last one is yet to come.
   WatchResponse gathered;
   size_t gathered_bytes = 0;
+  // Of the events that its only watcher has got in fragments, what the member has yet to repeat.
+  int64_t to_skip = 0;
+  bool is_in_parts = false;  // a fragment was passed on, and the next message ends or continues it
 };
 
 bool Watcher::live() const { return shared_ != nullptr && shared_->live; }
@@ -94,7 +109,7 @@ JoinedWatches::JoinedWatches(Upstream* upstream, const KeySpace* space,
 JoinedWatches::~JoinedWatches() = default;
 
 void JoinedWatches::RemoveClient(Client* client) {
-  std::erase(clients_, client);
+  clients_.erase(client);
   std::erase_if(pending_progress_,
                 [client](const PendingProgress& pending) { return pending.client == client; });
 }
@@ -112,6 +127,7 @@ void JoinedWatches::Open(std::vector<uint64_t> silent_members) {
   answered_ = false;
   creating_.clear();
   request_ = upstream_->Start(start_, /*repeatable=*/true, this, std::move(silent_members));
+  if (held_) request_->Hold(true);
   TellIfNoMember();
   // Without a watch, only a member that does not look at the watches answers this (WATCH-036).
   SendProgressRequest();
@@ -131,7 +147,7 @@ void JoinedWatches::Open(std::vector<uint64_t> silent_members) {
 void JoinedWatches::TellIfNoMember() {
   request_->IfWaitingAfter(kGoStreamWaitMax, [this] {
     TellIfNoMember();
-    const std::vector<Client*> clients = clients_;
+    const std::vector<Client*> clients(clients_.begin(), clients_.end());
     for (Client* const client : clients) client->OnNoMember();
   });
 }
@@ -149,7 +165,7 @@ void JoinedWatches::Resume() {
 void JoinedWatches::CreateAgain(const SharedWatch& shared, int64_t start_revision) {
   auto again = std::make_unique<SharedWatch>(shared.spec);
   again->start_revision = start_revision;
-  again->watchers = shared.watchers;
+  for (Watcher* const watcher : shared.watchers) again->Add(watcher);
   Create(std::move(again));
 }
 
@@ -168,7 +184,7 @@ void JoinedWatches::Create(std::unique_ptr<SharedWatch> shared) {
   // Ids are never used again, so that late answers cannot be taken for others.
   shared->id = next_id_++;
   shared->progress_requests_before = progress_requests_;
-  for (Watcher* const watcher : shared->watchers) watcher->shared_ = shared.get();
+  if (!shared->watchers.empty()) shared->to_skip = shared->watchers.front()->passed_;
   WatchRequest request = CreateRequest(shared->spec, shared->start_revision);
   request.mutable_create_request()->set_progress_notify(true);
   const int64_t id = shared->id;
@@ -196,25 +212,22 @@ void JoinedWatches::SendCancel(int64_t id) {
 void JoinedWatches::Add(Watcher* watcher) {
   auto shared = std::make_unique<SharedWatch>(watcher->spec);
   shared->start_revision = watcher->next_revision;
-  shared->watchers.push_back(watcher);
+  shared->Add(watcher);
   Create(std::move(shared));
 }
 
 void JoinedWatches::Remove(Watcher* watcher) {
-  SharedWatch* const shared = std::exchange(watcher->shared_, nullptr);
+  SharedWatch* const shared = watcher->shared_;
   if (shared == nullptr) return;
-  std::erase(shared->watchers, watcher);
+  shared->Remove(watcher);
   if (shared->watchers.empty()) Drop(shared);
 }
 
 // Nobody needs it any more.
 void JoinedWatches::Drop(SharedWatch* shared) {
   SendCancel(shared->id);
-  const auto same = by_spec_.find(shared->spec);
-  if (same != by_spec_.end()) {
-    std::erase(same->second, shared);
-    if (same->second.empty()) by_spec_.erase(same);
-  }
+  const auto live = live_.find(shared->spec);
+  if (live != live_.end() && live->second == shared) live_.erase(live);
   shared_.erase(shared->id);
 }
 
@@ -240,6 +253,9 @@ void JoinedWatches::OnMessage(std::string_view message) {
   }
   SharedWatch* const shared = found->second.get();
   if (response.canceled()) return OnCanceled(shared, response);
+  if (passes_fragments_ && (response.events_size() > 0 || shared->is_in_parts)) {
+    return PassOn(shared, &response);
+  }
   if (response.fragment() || shared->gathered_bytes > 0) {
     return OnFragment(shared, &response, message.size());
   }
@@ -278,7 +294,6 @@ void JoinedWatches::OnCreated(SharedWatch* shared, const WatchResponse& response
     shared->created_revision = revision;
     shared->from = shared->next_revision = start;
     shared->live = start > revision;
-    by_spec_[shared->spec].push_back(shared);
   }
   for (Watcher* const watcher : watchers) {
     if (watcher->next_revision == 0) watcher->next_revision = start;
@@ -319,9 +334,44 @@ void JoinedWatches::OnFragment(SharedWatch* shared, WatchResponse* response, siz
       Add(watcher);
     } else {
       watcher->next_revision = FirstRevision(gathered, watcher->next_revision);
-      watcher->OnTooLong();
+      watcher->OnLeftOut();
     }
   }
+}
+
+void JoinedWatches::PassOn(SharedWatch* shared, WatchResponse* response) {
+  Watcher* const watcher = shared->watchers.front();
+  const int64_t last =
+      response->events().empty() ? watcher->next_revision : LastRevision(*response);
+  if (last < watcher->next_revision) return;
+  shared->is_in_parts = response->fragment();
+  int known = 0;
+  for (const mvccpb::Event& event : response->events()) {
+    const int64_t revision = event.kv().mod_revision();
+    if (revision == watcher->next_revision && shared->to_skip > 0) {
+      --shared->to_skip;
+    } else if (revision >= watcher->next_revision) {
+      break;
+    }
+    ++known;
+  }
+  response->mutable_events()->DeleteSubrange(0, known);
+  // A last fragment counts even without new events, because it ends the response.
+  if (response->fragment() && response->events().empty()) return;
+  if (!watcher->OnEvents({*response, EncodeEvents(*response, 0, shared->spec.fragment)})) {
+    Remove(watcher);
+    return watcher->OnLeftOut();
+  }
+  for (const mvccpb::Event& event : response->events()) {
+    const int64_t revision = event.kv().mod_revision();
+    watcher->passed_ = revision == watcher->next_revision ? watcher->passed_ + 1 : 1;
+    watcher->next_revision = revision;
+  }
+  if (!response->fragment()) {
+    watcher->passed_ = 0;
+    watcher->next_revision = last + 1;
+  }
+  shared->next_revision = watcher->next_revision;
 }
 
 void JoinedWatches::OnEvents(SharedWatch* shared, const WatchResponse& response) {
@@ -345,8 +395,8 @@ void JoinedWatches::OnEvents(SharedWatch* shared, const WatchResponse& response)
   for (Watcher* const watcher : full) {
     // It has missed nothing before, however long it was quiet.
     watcher->next_revision = FirstRevision(response, watcher->next_revision);
-    watcher->shared_ = nullptr;
-    std::erase(shared->watchers, watcher);
+    shared->Remove(watcher);
+    watcher->OnLeftOut();
   }
   if (shared->watchers.empty()) return Drop(shared);
   Join(shared);
@@ -378,28 +428,21 @@ void JoinedWatches::OnCanceled(SharedWatch* shared, const WatchResponse& respons
 
 // --- from many to few
 
-// Whether the watchers of `from` miss nothing, and wait for nothing, as watchers of `to`. Until its
-// history is over, the member may yet say that `from` begins below a compaction (WATCH-017).
-bool JoinedWatches::MayJoin(const SharedWatch& from, const SharedWatch& to) const {
-  return from.live && to.live &&
-         std::all_of(from.watchers.begin(), from.watchers.end(),
-                     [&to](Watcher* each) { return each->next_revision >= to.from; });
-}
-
+// Until its history is over, the member may yet say that a watch begins below a compaction
+// (WATCH-017). So only live ones are joined. The one that is further behind has all events to come.
 void JoinedWatches::Join(SharedWatch* shared) {
-  const std::vector<SharedWatch*> same = by_spec_[shared->spec];
-  for (SharedWatch* const other : same) {
-    if (other == shared) continue;
-    if (MayJoin(*shared, *other)) return Move(shared, other);
-    if (MayJoin(*other, *shared)) Move(other, shared);
+  if (!shared->live || passes_fragments_) return;
+  SharedWatch*& live = live_.try_emplace(shared->spec, shared).first->second;
+  if (live == shared) return;
+  const auto misses_nothing = [&live](Watcher* each) { return each->next_revision >= live->from; };
+  if (shared->from >= live->from || std::ranges::all_of(shared->watchers, misses_nothing)) {
+    return Move(shared, live);
   }
+  Move(std::exchange(live, shared), shared);
 }
 
 void JoinedWatches::Move(SharedWatch* from, SharedWatch* to) {
-  for (Watcher* const watcher : from->watchers) {
-    watcher->shared_ = to;
-    to->watchers.push_back(watcher);
-  }
+  for (Watcher* const watcher : from->watchers) to->Add(watcher);
   from->watchers.clear();
   Drop(from);
 }
@@ -412,6 +455,13 @@ void JoinedWatches::AskProgress(Client* client, int64_t revision) {
   WantProgress();
 }
 
+void JoinedWatches::Hold(bool hold) {
+  if (std::exchange(held_, hold) == hold || request_ == nullptr) return;
+  request_->Hold(hold);
+  if (!hold) WantProgress();
+}
+
+// A member reads no request of a stream that is held, so none is sent then.
 void JoinedWatches::RequestProgress() {
   const absl::Duration now = upstream_->loop().now();
   std::erase_if(pending_progress_,
@@ -420,14 +470,14 @@ void JoinedWatches::RequestProgress() {
                       std::any_of(shared_.begin(), shared_.end(), [](const auto& each) {
                         return each.second->created && !each.second->live;
                       });
-  if (!wanted || request_ == nullptr) return;
+  if (!wanted || request_ == nullptr || held_) return;
   SendProgressRequest();
   WantProgress();
 }
 
 void JoinedWatches::Refresh() {
   if (request_ == nullptr || progress_comes_early_) return;
-  const bool asks = answered_ && !shared_.empty();
+  const bool asks = answered_ && !shared_.empty() && !held_;
   if (asks) SendProgressRequest();
   due_revision_ = std::exchange(asked_revision_, asks ? *seen_revision_ : 0);
   refresh_timer_.Schedule(&upstream_->loop().timers(), upstream_->loop().now() + kRefreshInterval);
@@ -472,7 +522,7 @@ void JoinedWatches::OnStreamProgress(const etcdserverpb::ResponseHeader& header)
 
 void JoinedWatches::OnEnd(RequestEnd end) {
   request_ = nullptr;
-  by_spec_.clear();
+  live_.clear();
   if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
   if (!resumes_ || !MayResume(end.status, answered_)) return FailClients(end.status);
   if (base::IsApiError(end.status, base::ErrorId::kNoLeader)) {
@@ -489,7 +539,7 @@ void JoinedWatches::FailClients(const absl::Status& status) {
   request_ = nullptr;
   resume_timer_.Cancel();
   no_leader_timer_.Cancel();
-  const std::vector<Client*> clients = clients_;
+  const std::vector<Client*> clients(clients_.begin(), clients_.end());
   for (Client* const client : clients) client->OnFailed(status);
 }
 

@@ -10,7 +10,7 @@
 //
 // When the connection is lost, the watches go on from where they are, as soon as a member takes
 // them. A client that does not read its events is set aside, without holding up others or filling
-// memory; what it missed comes from history.
+// memory; what it missed comes from history (slow_watches.h).
 //
 // Confined to the loop.
 
@@ -22,6 +22,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/container/flat_hash_set.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "proto/rpc.pb.h"
@@ -49,7 +50,7 @@ inline constexpr absl::Duration kOtherLeaderWaitMax = absl::Seconds(3);
 // A member counts as silent once it owes the answer to a creation and has sent nothing for so long.
 inline constexpr absl::Duration kCreationWaitMax = absl::Seconds(1);
 // A fragmented response of up to this size is reassembled and sent to all watchers. Each watcher
-// reads a longer one by itself (long_response.h).
+// reads a longer one by itself (slow_watches.h).
 inline constexpr size_t kGatheredBytesMax = 8 << 20;
 // An endpoint that numbers the watches itself begins at 0, so its answers fit no watch by chance.
 inline constexpr int64_t kFirstWatchId = 1 << 20;
@@ -71,11 +72,11 @@ class Watcher {
   // watcher is not joined any more).
   virtual void OnCreated(const etcdserverpb::WatchResponse& response) = 0;
   // Events, of which those below next_revision are not wanted. False when the client takes nothing
-  // for now: the watcher is then left out until it is added again, and gets them then.
+  // for now: the watcher is then left out.
   virtual bool OnEvents(const WatchEvents& events) = 0;
-  // The response that begins with next_revision is too long to be shared. The watcher is left out
-  // until it is added again.
-  virtual void OnTooLong() = 0;
+  // It has refused events, or its next response is too long to be shared. It is not joined any
+  // more, and goes on from next_revision when it is added again.
+  virtual void OnLeftOut() = 0;
   // All up to the revision of this header has been delivered.
   virtual void OnProgress(const etcdserverpb::ResponseHeader& header) = 0;
   // The member has ended the watch; it is not joined any more.
@@ -98,8 +99,11 @@ class Watcher {
 
  private:
   friend class JoinedWatches;
+  friend struct SharedWatch;
   const int64_t start_revision_;
   struct SharedWatch* shared_ = nullptr;  // null: not joined
+  int64_t passed_ = 0;  // the events of next_revision that it has got in fragments
+  size_t index_ = 0;    // among the watchers of shared_
   bool created_ = false;                  // OnCreated was called
 };
 
@@ -132,10 +136,12 @@ class JoinedWatches final : private AnswerHandler {
   JoinedWatches(const JoinedWatches&) = delete;
   JoinedWatches& operator=(const JoinedWatches&) = delete;
 
-  void AddClient(Client* client) { clients_.push_back(client); }
+  void AddClient(Client* client) { clients_.insert(client); }
   // Its watchers are gone already.
   void RemoveClient(Client* client);
   bool unused() const { return clients_.empty(); }
+  // The member has answered every creation.
+  bool all_created() const { return creating_.empty(); }
   // Its clients were told; nothing more comes.
   bool failed() const { return failed_; }
   // The number of its member, if that is silent, or lags by more than kRefreshInterval.
@@ -146,6 +152,11 @@ class JoinedWatches final : private AnswerHandler {
   void Remove(Watcher* watcher);
   // Leads to one OnStreamProgress that says true, of at least `revision`, or to none.
   void AskProgress(Client* client, int64_t revision);
+  // For a stream with one client, before the first Add. Its watches are not joined, and get each
+  // fragment as it comes. After a lost connection, a watch goes on with its next event.
+  void PassFragmentsOn() { passes_fragments_ = true; }
+  // See GrpcLink::Hold. Only for a stream with one client.
+  void Hold(bool hold);
 
   // Of the member's responses, the one with the highest revision.
   const etcdserverpb::ResponseHeader& header() const { return header_; }
@@ -175,12 +186,12 @@ class JoinedWatches final : private AnswerHandler {
   void OnAnswerToCreation(const etcdserverpb::WatchResponse& response);
   void OnCreated(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
   void OnFragment(SharedWatch* shared, etcdserverpb::WatchResponse* response, size_t bytes);
+  void PassOn(SharedWatch* shared, etcdserverpb::WatchResponse* response);
   void OnEvents(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
   void OnProgress(SharedWatch* shared, const etcdserverpb::ResponseHeader& header);
   void OnStreamProgress(const etcdserverpb::ResponseHeader& header);
   void OnCanceled(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
   void Join(SharedWatch* shared);
-  bool MayJoin(const SharedWatch& from, const SharedWatch& to) const;
   void Move(SharedWatch* from, SharedWatch* to);
   void Drop(SharedWatch* shared);
   void Refresh();
@@ -205,13 +216,15 @@ class JoinedWatches final : private AnswerHandler {
   int64_t asked_revision_ = 0;
   int64_t due_revision_ = 0;
   bool failed_ = false;
+  bool held_ = false;
+  bool passes_fragments_ = false;
   etcdserverpb::ResponseHeader header_;
   int64_t next_id_ = kFirstWatchId;
   std::map<int64_t, std::unique_ptr<SharedWatch>> shared_;  // by the id at the member
-  std::map<WatchSpec, std::vector<SharedWatch*>> by_spec_;  // created ones
+  std::map<WatchSpec, SharedWatch*> live_;                  // the one that others of its spec join
   std::deque<int64_t> creating_;  // ids that the member has not answered yet, dropped ones too
   absl::Duration silent_since_;   // the latest message, or when creating_ got its first id
-  std::vector<Client*> clients_;
+  absl::flat_hash_set<Client*> clients_;
   std::vector<PendingProgress> pending_progress_;
   net::Timer progress_timer_;
   net::Timer refresh_timer_;

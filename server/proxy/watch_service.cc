@@ -1,14 +1,17 @@
 #include "server/proxy/watch_service.h"
 
 #include <algorithm>
+#include <deque>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "proto/rpc.pb.h"
 #include "server/base/retry_elsewhere.h"
-#include "server/proxy/long_response.h"
+#include "server/base/stall_count.h"
+#include "server/proxy/slow_watches.h"
 #include "server/rpc/watch_refusal.h"
 
 namespace etcdd::proxy {
@@ -19,6 +22,11 @@ using etcdserverpb::WatchRequest;
 using etcdserverpb::WatchResponse;
 
 constexpr int64_t kNoWatchId = -1;
+// The stream of a slow client's watches holds a window of events while that client does not read.
+// Beyond so many such streams, a client gets one only when it takes events again.
+constexpr size_t kEarlySlowStreamsMax = 32;
+// A client that takes nothing for so long loses that stream until it reads again.
+constexpr int kSlowStreamStallSecondsMax = 10;
 constexpr char kDuplicateId[] = "mvcc: duplicate watch ID provided on the WatchStream";
 
 // A response up to its events.
@@ -42,7 +50,7 @@ class WatchService::ClientWatch final : public Watcher {
 
   void OnCreated(const WatchResponse& response) override;
   bool OnEvents(const WatchEvents& events) override;
-  void OnTooLong() override;
+  void OnLeftOut() override;
   void OnProgress(const ResponseHeader& header) override;
   void OnCanceled(const WatchResponse& response) override;
   void OnRefusedLater(std::string_view reason) override;
@@ -52,8 +60,7 @@ class WatchService::ClientWatch final : public Watcher {
   // Cancels that came while it was the last to be created. They wait, since the answer to it
   // decides which ids there are.
   std::vector<int64_t> cancels_behind;
-  bool over = false;               // ended; after a compaction its id stays taken (WATCH-020)
-  bool has_long_response = false;  // that it has not begun to read
+  bool over = false;  // ended; after a compaction its id stays taken (WATCH-020)
 
  private:
   Session* const session_;
@@ -61,7 +68,6 @@ class WatchService::ClientWatch final : public Watcher {
 
 // One client's stream. Owned by the events set on the stream, so until it is over.
 class WatchService::Session final : public JoinedWatches::Client,
-                                    public LongResponse::Receiver,
                                     public std::enable_shared_from_this<Session> {
  public:
   Session(WatchService* service, std::shared_ptr<rpc::Stream> stream)
@@ -84,10 +90,26 @@ class WatchService::Session final : public JoinedWatches::Client,
   }
 
   // Clients join the fragments of a stream, not those of a watch: nothing may come between them.
-  bool takes_events() const { return long_ == nullptr && stream_->writable(); }
+  bool takes_events() const { return in_parts_ == nullptr && stream_->writable(); }
+
+  // The stream of the slow watches is held as soon as the client is full, so it brings little more.
+  bool TakesEventsOf(const ClientWatch& watch) const {
+    return takes_events() || in_parts_ == &watch ||
+           (in_parts_ == nullptr && slow_ids_.contains(watch.id));
+  }
+
+  // A slow watch is left out only between another's fragments, after a lost connection.
+  void OnLeftOut(const ClientWatch& watch) {
+    left_out_ids_.insert(watch.id);
+    if (slow_ids_.erase(watch.id) > 0) return;
+    const bool may_begin_early = service_->slow_streams_ < kEarlySlowStreamsMax &&
+                                 stall_.seconds() < kSlowStreamStallSecondsMax;
+    // A compaction ends a watch that the member does not have.
+    if (slow_ != nullptr || takes_events() || may_begin_early) ReadLeftOutSlowly();
+  }
 
   void Tell(const WatchResponse& response) {
-    if (long_ != nullptr) return deferred_.push_back(response.SerializeAsString());
+    if (in_parts_ != nullptr) return deferred_.push_back(response.SerializeAsString());
     stream_->Send(response.SerializeAsString());
   }
 
@@ -103,25 +125,10 @@ class WatchService::Session final : public JoinedWatches::Client,
                                                                      : piece.last_revision);
       stream_->Push(head.SerializeAsString(), piece.fields);
     }
-  }
-
-  // Unless the client takes nothing for now.
-  void BeginLongResponse(ClientWatch* watch) {
-    if (!takes_events()) return;
-    watch->has_long_response = false;
-    long_watch_ = watch;
-    long_ = std::make_unique<LongResponse>(service_->upstream_, service_->space_, joined_->start(),
-                                           watch->spec, watch->next_revision, this);
-  }
-
-  void OnFragment(const WatchResponse& response) override {
-    if (response.created()) return long_watch_->OnRefusedLater(response.cancel_reason());
-    if (!response.canceled()) Push(*long_watch_, response, EncodeEvents(response, 0, true));
-    if (response.fragment()) return long_->Hold(!stream_->writable());
-    long_watch_->next_revision = long_->revision() + 1;
-    long_ = nullptr;
-    if (response.canceled()) OnCanceled(long_watch_, response);
-    GoOn();
+    if (slow_ != nullptr && !stream_->writable()) slow_->Hold(true);
+    const ClientWatch* const before =
+        std::exchange(in_parts_, response.fragment() ? &watch : nullptr);
+    if (before != nullptr && in_parts_ == nullptr) GoOn();
   }
 
   void OnCreated(ClientWatch* watch, const WatchResponse& response) {
@@ -155,17 +162,21 @@ class WatchService::Session final : public JoinedWatches::Client,
     answer.set_created(false);
     answer.set_watch_id(watch->id);
     watch->over = true;
+    Forget(watch->id);
+    const bool was_in_parts = in_parts_ == watch;
+    if (was_in_parts) in_parts_ = nullptr;
     // The member's stream may go on for the watches of other clients.
     const absl::Status refusal = rpc::RefusalOf(response.cancel_reason());
     if (rpc::IsAccessError(refusal) && !HasWatches()) return OnFailed(refusal);
     Tell(answer);
+    if (was_in_parts) GoOn();
     if (response.compact_revision() != 0) return;
     --service_->watchers_;
     watches_.erase(watch->id);
   }
 
   bool OnStreamProgress(const ResponseHeader& header) override {
-    if (!creating_.empty() || !takes_events()) return false;
+    if (!creating_.empty() || !takes_events() || !slow_ids_.empty()) return false;
     bool any = false;
     for (const auto& [id, watch] : watches_) {
       if (watch->over) continue;
@@ -237,9 +248,10 @@ class WatchService::Session final : public JoinedWatches::Client,
   void Cancel(int64_t id) {
     const auto found = watches_.find(id);
     if (found == watches_.end()) return;
-    const bool was_long = long_ != nullptr && long_watch_ == found->second.get();
-    if (was_long) long_ = nullptr;
-    joined_->Remove(found->second.get());
+    const bool was_in_parts = in_parts_ == found->second.get();
+    if (was_in_parts) in_parts_ = nullptr;
+    StreamOf(id).Remove(found->second.get());
+    Forget(id);
     watches_.erase(found);
     --service_->watchers_;
     WatchResponse answer = Head(joined_->header(), id);
@@ -247,7 +259,7 @@ class WatchService::Session final : public JoinedWatches::Client,
         std::max(answer.header().revision(), *service_->seen_revision_));
     answer.set_canceled(true);
     Tell(answer);
-    if (was_long) GoOn();
+    if (was_in_parts) GoOn();
   }
 
   int64_t NextId() {
@@ -257,19 +269,68 @@ class WatchService::Session final : public JoinedWatches::Client,
 
   // What was left out goes on from where it stopped.
   void GoOn() {
-    if (long_ != nullptr) return long_->Hold(false);
-    for (std::string& response : std::exchange(deferred_, {})) stream_->Send(std::move(response));
-    for (const auto& [id, watch] : watches_) {
-      if (watch->has_long_response) BeginLongResponse(watch.get());
+    stall_.Reset();
+    if (in_parts_ == nullptr) {
+      for (std::string& response : std::exchange(deferred_, {})) stream_->Send(std::move(response));
+      if (!left_out_ids_.empty()) ReadLeftOutSlowly();
     }
-    if (!takes_events()) return;
-    for (const auto& [id, watch] : watches_) {
-      if (!watch->joined() && !watch->over) joined_->Add(watch.get());
+    if (slow_ != nullptr) slow_->Hold(!stream_->writable());
+  }
+
+  void ReadLeftOutSlowly() {
+    if (slow_ == nullptr) {
+      slow_ = std::make_unique<SlowWatches>(service_->upstream_,
+                                            service_->NewStream(joined_->start().metadata), this,
+                                            [this] { ShareAgain(); });
+      ++service_->slow_streams_;
+      slow_->Hold(!stream_->writable());
+      LookForStallLater();
+    }
+    for (const int64_t id : std::exchange(left_out_ids_, {})) {
+      slow_ids_.insert(id);
+      slow_->stream().Add(watches_.at(id).get());
     }
   }
 
+  void LookForStallLater() {
+    net::EventLoop& loop = service_->upstream_->loop();
+    stall_timer_.Schedule(&loop.timers(), loop.now() + absl::Seconds(1));
+  }
+
+  void LookForStall() {
+    stall_.CountSecond(stream_->unsent_bytes());
+    if (stream_->writable()) stall_.Reset();
+    if (stall_.seconds() < kSlowStreamStallSecondsMax || in_parts_ != nullptr) {
+      return LookForStallLater();
+    }
+    left_out_ids_.merge(EndSlowStream());
+  }
+
+  void ShareAgain() {
+    if (in_parts_ != nullptr) return;  // etcd before 3.5.8 tells progress too early
+    for (const int64_t id : EndSlowStream()) joined_->Add(watches_.at(id).get());
+  }
+
+  // Returns the ids of the watches that were on it.
+  std::set<int64_t> EndSlowStream() {
+    for (const int64_t id : slow_ids_) slow_->stream().Remove(watches_.at(id).get());
+    slow_ = nullptr;
+    --service_->slow_streams_;
+    stall_timer_.Cancel();
+    return std::exchange(slow_ids_, {});
+  }
+
+  JoinedWatches& StreamOf(int64_t id) {
+    return slow_ids_.contains(id) ? slow_->stream() : *joined_;
+  }
+
+  void Forget(int64_t id) {
+    slow_ids_.erase(id);
+    left_out_ids_.erase(id);
+  }
+
   void End() {
-    long_ = nullptr;
+    if (slow_ != nullptr) EndSlowStream();
     for (const auto& watch : creating_) joined_->Remove(watch.get());
     for (const auto& [id, watch] : watches_) joined_->Remove(watch.get());
     service_->watchers_ -= creating_.size() + watches_.size();
@@ -281,14 +342,19 @@ class WatchService::Session final : public JoinedWatches::Client,
   WatchService* const service_;
   const std::shared_ptr<rpc::Stream> stream_;
   JoinedWatches* const joined_;
-  std::vector<std::unique_ptr<ClientWatch>> creating_;  // not answered yet, in order
+  std::deque<std::unique_ptr<ClientWatch>> creating_;  // not answered yet, in order
   std::map<int64_t, std::unique_ptr<ClientWatch>> watches_;
+  // Of watches_: those that wait until the client takes events, and those that are in slow_.
+  std::set<int64_t> left_out_ids_;
+  std::set<int64_t> slow_ids_;
+  std::unique_ptr<SlowWatches> slow_;
   int64_t next_id_ = 0;
   absl::Status last_refusal_;  // OK if the last creation was admitted
   bool is_half_closed_ = false;
-  std::unique_ptr<LongResponse> long_;
-  ClientWatch* long_watch_ = nullptr;  // whose it is
-  std::vector<std::string> deferred_;  // until its last fragment
+  const ClientWatch* in_parts_ = nullptr;  // the slow watch that is between two fragments
+  std::vector<std::string> deferred_;      // until its last fragment
+  base::StallCount stall_;
+  net::Timer stall_timer_{[this] { LookForStall(); }};
 };
 
 void WatchService::ClientWatch::OnCreated(const WatchResponse& response) {
@@ -310,9 +376,9 @@ void WatchService::ClientWatch::OnProgress(const ResponseHeader& header) {
 }
 
 bool WatchService::ClientWatch::OnEvents(const WatchEvents& events) {
-  if (!session_->takes_events()) return false;
+  if (!session_->TakesEventsOf(*this)) return false;
   const WatchResponse& response = events.response;
-  if (response.events(0).kv().mod_revision() >= next_revision) {
+  if (response.events().empty() || response.events(0).kv().mod_revision() >= next_revision) {
     session_->Push(*this, response, events.encoded);
   } else {
     session_->Push(*this, response, EncodeEvents(response, next_revision, spec.fragment));
@@ -320,10 +386,7 @@ bool WatchService::ClientWatch::OnEvents(const WatchEvents& events) {
   return true;
 }
 
-void WatchService::ClientWatch::OnTooLong() {
-  has_long_response = true;
-  session_->BeginLongResponse(this);
-}
+void WatchService::ClientWatch::OnLeftOut() { session_->OnLeftOut(*this); }
 
 WatchService::WatchService(Upstream* upstream, const KeySpace* space, const int64_t* seen_revision,
                            base::Metrics* metrics)
@@ -369,17 +432,18 @@ JoinedWatches* WatchService::JoinedFor(const Metadata& metadata) {
     if (!joined->SilentMember().has_value()) return joined;
     at_silent_member = joined;
   }
-  std::vector<uint64_t> silent_members = SilentMembers();
-  if (at_silent_member != nullptr && silent_members.size() >= upstream_->connected().size()) {
+  if (at_silent_member != nullptr && SilentMembers().size() >= upstream_->connected().size()) {
     return at_silent_member;
   }
+  return joined_.emplace(metadata, NewStream(metadata))->second.get();
+}
+
+std::unique_ptr<JoinedWatches> WatchService::NewStream(const Metadata& metadata) {
   RequestStart start;
   start.method = "/etcdserverpb.Watch/Watch";
   start.metadata = metadata;
-  auto made = std::make_unique<JoinedWatches>(upstream_, space_, seen_revision_, &shared_events_,
-                                              std::move(start), !HasToken(metadata),
-                                              std::move(silent_members));
-  return joined_.emplace(metadata, std::move(made))->second.get();
+  return std::make_unique<JoinedWatches>(upstream_, space_, seen_revision_, &shared_events_,
+                                         std::move(start), !HasToken(metadata), SilentMembers());
 }
 
 void WatchService::LeaveJoined(JoinedWatches* joined, JoinedWatches::Client* client) {

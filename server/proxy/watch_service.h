@@ -37,6 +37,7 @@ class WatchService {
   // Clients with equal metadata share a stream. While its member is silent, new clients get another
   // stream elsewhere, unless all connected members are silent.
   JoinedWatches* JoinedFor(const Metadata& metadata);
+  std::unique_ptr<JoinedWatches> NewStream(const Metadata& metadata);
   // Destroys it once it has no client.
   void LeaveJoined(JoinedWatches* joined, JoinedWatches::Client* client);
 
@@ -46,6 +47,7 @@ class WatchService {
   base::Counter& shared_events_;
   std::multimap<Metadata, std::unique_ptr<JoinedWatches>> joined_;
   size_t watchers_ = 0;
+  size_t slow_streams_ = 0;
 };
 
 }  // namespace etcdd::proxy

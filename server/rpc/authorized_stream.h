@@ -54,6 +54,7 @@ class AuthorizedStream final : public OpenRequest,
     return CountSent({.reply = &message}) && inner_->PushReply(std::move(message));
   }
   size_t copies() const { return inner_->copies(); }
+  size_t unsent_bytes() const { return inner_->unsent_bytes(); }
   bool writable() const { return inner_->writable(); }
   void Finish(absl::Status status);
   const CallContext& context() const { return *inner_; }

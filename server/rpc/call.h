@@ -209,6 +209,8 @@ class Stream : public CallContext {
   virtual bool PushReply(base::Reply message) { return SendReply(std::move(message)); }
   // How many times the length of a message it takes to send one.
   virtual size_t copies() const { return 1; }
+  // The bytes of sent messages that the client's socket has not taken yet.
+  virtual size_t unsent_bytes() const { return 0; }
   // True when Send would still say true.
   virtual bool writable() const = 0;
   // Ends the stream with this status after everything queued.

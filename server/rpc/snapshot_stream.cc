@@ -12,6 +12,7 @@
 #include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/base/metrics.h"
+#include "server/base/stall_count.h"
 #include "server/base/status_macros.h"
 #include "server/member/admission/disk_guard.h"
 #include "server/member/admission/read_admission.h"
@@ -112,12 +113,13 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   }
 
   void EndIfStalled() {
-    stalled_seconds_ = waiting_.empty() ? 0 : stalled_seconds_ + 1;
-    if (stalled_seconds_ > kBackupStallSecondsMax && admission_.backups().waiting() > 0) {
+    stall_.CountSecond(stream_->unsent_bytes());
+    if (waiting_.empty()) stall_.Reset();
+    if (stall_.seconds() > kBackupStallSecondsMax && admission_.backups().waiting() > 0) {
       EndStalled(kBackupStallSecondsMax,
                  absl::StrCat("other backups waited; this member has memory for ",
                               admission_.backups_bytes_max() / server::kBackupBytes, " at a time"));
-    } else if (stalled_seconds_ > kBackupPinSecondsMax &&
+    } else if (stall_.seconds() > kBackupPinSecondsMax &&
                GarbageBytes() > server_->disk_guard().pinned_bytes_max()) {
       EndStalled(kBackupPinSecondsMax, "it kept the database from removing its garbage");
     } else {
@@ -188,7 +190,7 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
       base::AppendVarint(base::BytesTag(kBlobField), &head);
       base::AppendVarint(blob.size(), &head);
       stream_->Send(std::move(head), blob);
-      stalled_seconds_ = 0;
+      stall_.Reset();
       if (is_checksum) return Succeed();
     }
     ReadOn();
@@ -235,7 +237,7 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   bool begun_ = false;
   std::optional<base::MemoryQueue::Place> place_;  // while it waits for its turn
   std::optional<server::ReadAdmission::Permit> turn_;
-  int stalled_seconds_ = 0;         // begun since its client took a blob
+  base::StallCount stall_;
   std::atomic<bool> done_ = false;  // set on the strand; the reader looks, to spare itself work
   absl::Duration began_at_;
   std::string version_;

@@ -59,6 +59,7 @@ class WatchSession final : public mvcc::WatchSink,
   }
   void CountWatches(int64_t change) override { bytes_.Add(change); }
   size_t copies() const override { return stream_->copies(); }
+  size_t unsent_bytes() const override { return stream_->unsent_bytes(); }
   std::string CallerName() const override {
     const CallerFacts caller = FactsOf(stream_->context());
     return top::CallerName(caller.user, caller.address, caller.user_agent);

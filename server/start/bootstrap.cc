@@ -33,35 +33,6 @@ raft::ConfChange AddChange(const membership::Member& member) {
   return change;
 }
 
-// The log of a cluster that has just been made: one conf change entry per member, committed.
-absl::Status WriteFirstEntries(wal::Wal& wal, absl::Span<const membership::Member> members) {
-  std::vector<base::Bytes> data;
-  for (const membership::Member& member : members) data.push_back(raft::Encode(AddChange(member)));
-  std::vector<wal::EntryView> entries;
-  for (const base::Bytes& bytes : data) {
-    entries.push_back(
-        {static_cast<int32_t>(raft::EntryType::kConfChange), 1, entries.size() + 1, bytes.view()});
-  }
-  ETCDD_RETURN_IF_ERROR(wal.Save({1, 0, entries.size()}, entries).status());
-  return wal.Sync();
-}
-
-// A WAL with metadata and nothing behind it: of a member that joined and was told nothing yet, or
-// of a new cluster's, killed before the first entries and the hard state behind them were whole.
-// Nothing was ever acknowledged in either case. Returns the entries the latter needs; none for the
-// former. The ids are those that the WAL was made with, whatever the options say now.
-std::vector<membership::Member> LostFirstEntries(const BootstrapOptions& options,
-                                                 const etcdserverpb::Metadata& metadata) {
-  std::vector<membership::Member> members = InitialMembers(options);
-  if (ClusterIdOf(members) == metadata.clusterid()) return members;
-  if (metadata.clusterid() != membership::MakeClusterId({metadata.nodeid()})) return {};
-  membership::Member self;
-  self.peer_urls = options.peer_urls;
-  self.name = options.name;
-  self.id = metadata.nodeid();
-  return {self};
-}
-
 // The log as a start finds it.
 struct FoundLog {
   std::unique_ptr<wal::Wal> wal;
@@ -159,9 +130,21 @@ absl::Status CreateFirstLog(base::FileSystem& fs, const BootstrapOptions& option
     metadata.set_nodeid(membership::MakeMemberId(options.peer_urls, options.cluster_token));
     metadata.set_clusterid(ClusterIdOf(members));
   }
-  ETCDD_ASSIGN_OR_RETURN(
-      auto wal, wal::Wal::Create(fs, options.wal, options.wal_dir, metadata.SerializeAsString()));
-  if (!options.join.has_value()) ETCDD_RETURN_IF_ERROR(WriteFirstEntries(*wal, members));
+  // A new cluster begins with one committed conf change for each member. They are durable before
+  // the WAL has its name, so a WAL without entries is always that of a member that joins.
+  std::vector<base::Bytes> changes;
+  if (!options.join.has_value()) {
+    for (const membership::Member& one : members) changes.push_back(raft::Encode(AddChange(one)));
+  }
+  std::vector<wal::EntryView> entries;
+  for (const base::Bytes& bytes : changes) {
+    entries.push_back(
+        {static_cast<int32_t>(raft::EntryType::kConfChange), 1, entries.size() + 1, bytes.view()});
+  }
+  const wal::HardState state =
+      entries.empty() ? wal::HardState() : wal::HardState{1, 0, entries.size()};
+  ETCDD_ASSIGN_OR_RETURN(auto wal, wal::Wal::Create(fs, options.wal, options.wal_dir,
+                                                    metadata.SerializeAsString(), state, entries));
   return wal->Close();
 }
 
@@ -212,13 +195,6 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
   if (!metadata.ParseFromString(found.summary.metadata) || metadata.nodeid() == 0) {
     return LogDamage(absl::DataLossError(
         absl::StrCat("the WAL in ", options.wal_dir, " names no member it belongs to")));
-  }
-  if (found.summary.hard_state.empty() && start.index == 0) {
-    const auto members = LostFirstEntries(options, metadata);
-    if (!members.empty()) {
-      ETCDD_RETURN_IF_ERROR(WriteFirstEntries(*found.wal, members));
-      ETCDD_RETURN_IF_ERROR(OpenLog(fs, options, start, &found));
-    }
   }
   result.member_id = metadata.nodeid();
   result.cluster_id = metadata.clusterid();

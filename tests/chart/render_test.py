@@ -31,6 +31,9 @@ def sample(name):
 
 
 def render(*values, **options):
+    """Without `live` it lists its Secrets and has no peer secret, like a release of chart 1.0.0."""
+    if "live" not in options:
+        options.update(live=[bitnami.secret("my-etcd", {})], upgrade=True)
     return helm.render(merged(QUICK, *values), **options)
 
 
@@ -66,7 +69,7 @@ class ChartTest(unittest.TestCase):
 
 class ObjectsTest(ChartTest):
     def test_the_defaults(self):
-        made = helm.render({})
+        made = helm.render({}, live=[bitnami.secret("my-etcd", {})], upgrade=True)
         self.assertEqual([(each["kind"], each["metadata"]["name"]) for each in made.objects], [
             ("PodDisruptionBudget", "my-etcd"), ("ServiceAccount", "my-etcd"),
             ("Secret", "my-etcd"), ("Secret", "my-etcd-jwt-token"), ("Secret", "my-etcd-join"),
@@ -176,7 +179,7 @@ class ObjectsTest(ChartTest):
             render(values.get("etcd", values) if "dependencies" not in values else {})
         own = re.findall(r"(?m)^\| `(\S+\.existingSecret)`", page.read("docs/reference/chart.md"))
         self.assertEqual(len(own), 3)
-        render(*(setting(path, "etcd-keys") for path in own))
+        render(*(setting(path, "etcd-keys") for path in own), live=None)
         options = [shlex.split(command.text.replace("\\\n", ""), comments=True)
                    for command in commands if command.text.startswith("helm ")]
         self.assertGreater(len(options), 3)
@@ -203,13 +206,19 @@ class UpgradeTest(ChartTest):
             hook, = new.hooks_of(event)
             self.assertIn(members, hook["spec"]["template"]["spec"]["containers"][0]["args"])
 
-    def test_random_secrets_say_what_to_set(self):
-        again = render(self.three)
-        for name, data in secrets(again).items():
-            self.assertNotEqual(data, secrets(self.old)[name])
-        named = re.findall(r"With `helm template` set (\S+),", "".join(again.texts.values()))
+    def test_helm_template_makes_no_random_secret(self):
+        with self.assertRaises(helm.Refused) as refused:
+            render(self.three, live=None)
+        listed = re.search(r"name them in (.*?)\. ", str(refused.exception))[1]
+        named = [setting(path, "mine") for path in listed.split(", ")]
         self.assertEqual(len(named), 3)
-        self.assertEqual(secrets(render(*(setting(path, "mine") for path in named))), {})
+        first, again = (render(*named, live=None) for _ in range(2))
+        self.assertEqual((secrets(first), first.objects), ({}, again.objects))
+        self.assert_refused("auth.peerSecret.existingSecret", *named,
+                            setting("auth.peerSecret.enabled", True), live=None)
+        without_secrets = render(setting("auth.rbac.create", False),
+                                 setting("auth.token.type", "simple"), live=None)
+        self.assertEqual(variables(without_secrets.pod)["ALLOW_NONE_AUTHENTICATION"], "yes")
 
     def test_the_hook_needs_nothing_that_the_upgrade_brings(self):
         old = render(self.three, setting("auth.rbac.create", False))
@@ -247,7 +256,7 @@ class UpgradeTest(ChartTest):
                 ("install", first, True), ("its upgrade", upgrade(first), True),
                 ("install on its volumes", render(live=kept), True),
                 ("asked for", render(setting("auth.peerSecret.existingSecret", "s")), True),
-                ("template", self.old, False), ("plain upgrade", upgrade(self.old), False),
+                ("plain", self.old, False), ("plain upgrade", upgrade(self.old), False),
                 ("install on plain volumes", render(self.three, live=[claim(2)]), False),
                 ("orphaned pods", render(live=[], upgrade=True), False),
                 ("for template", render(setting("auth.join.existingSecret", "s"), live=[]), False)):
@@ -267,7 +276,7 @@ class UpgradeTest(ChartTest):
     def test_a_rolling_update_has_a_partition(self):
         for given, expected in (({}, {"partition": 0}), ({"type": "OnDelete"}, None),
                                 ({"rollingUpdate": {"partition": 2}}, {"partition": 2})):
-            spec = helm.render({"updateStrategy": given}).one("StatefulSet")["spec"]
+            spec = render({"updateStrategy": given}).one("StatefulSet")["spec"]
             self.assertEqual(spec["updateStrategy"].get("rollingUpdate"), expected)
 
     def test_a_release_that_began_with_chart_1_0_0_keeps_the_default_strategy(self):

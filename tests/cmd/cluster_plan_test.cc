@@ -257,7 +257,9 @@ class Simulation {
     const ModelMachine& m = At(TargetOf(run));
     ModelDirectory& directory = copies_[run.copy];
     LastSeen& seen = directory.last_seen[TargetOf(run)];
-    const std::vector<std::string> warned = seen.Unknown(m.Hashes(), directory.Hashes());
+    const std::vector<std::string> warned = seen.Unseen(m.Hashes(), directory.Hashes());
+    EXPECT_TRUE(run.allows.overwriting ||
+                seen.InstalledByOthers(m.Hashes(), directory.Hashes()).empty());
     for (const auto& [file, hash] : m.Hashes()) {
       if (run.allows.overwriting || std::ranges::count(warned, file) > 0) {
         directory.known.insert(std::stoi(hash));

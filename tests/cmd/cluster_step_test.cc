@@ -141,5 +141,15 @@ TEST(ClusterPlanTest, AnEditThatIsTakenBackIsNoOlderCopy) {
   EXPECT_EQ(older.InstalledByOthers(second, first), std::vector<std::string>{"a"});
 }
 
+TEST(ClusterPlanTest, AFreshCheckoutWithAnEditIsNoOlderCopy) {
+  const FileHashes first = {{"etcdd.env", "1"}, {"backup.key", "1"}};
+  LastSeen seen;
+  seen.NoteMatches(first, first);
+  const FileHashes machine = {{"etcdd.env", "2"}, {"backup.key", "2"}};
+  const FileHashes checkout = {{"etcdd.env", "3"}, {"backup.key", "3"}};
+  EXPECT_EQ(seen.InstalledByOthers(machine, checkout), std::vector<std::string>{"backup.key"});
+  EXPECT_EQ(seen.Unseen(machine, checkout).size(), 2U);
+}
+
 }  // namespace
 }  // namespace etcdd::utl::cluster

@@ -44,6 +44,17 @@ class ServiceTest(guest_case.GuestTest):
         m.insist(f"journalctl -u etcdd | grep 'may use' | tail -n 1 | grep :{1024 * MIB},")
         self.assertEqual(m.do("pgrep -x etcdd"), process)
 
+    def test_memory_does_not_depend_on_the_setting_for_huge_pages(self):
+        m, taken = self.installed(), {}
+        for setting in "never", "always":
+            m.do(f"echo {setting} >/sys/kernel/mm/transparent_hugepage/enabled")
+            m.do("systemctl restart etcdd")
+            self.desk.do("etcdctl put greeting hello")
+            lines = m.do("grep ^Anon /proc/$(pgrep -x etcdd)/smaps_rollup").splitlines()
+            taken[setting] = {line.split()[0]: int(line.split()[1]) << 10 for line in lines}
+        self.assertEqual(taken["always"]["AnonHugePages:"], 0, taken)
+        self.assertLess(taken["always"]["Anonymous:"], taken["never"]["Anonymous:"] + 4 * MIB)
+
     def test_settings_that_systemd_skips_stop_the_start(self):
         m, path = self.installed(), "/etc/default/etcdd"
         m.do(rf"printf '# caf\xe9=1\nA=caf\xc3\xa9\n' >>{path} && cp {path} good")

@@ -2,10 +2,13 @@
 
 #include "mvcc/index/huge_pages.h"
 
+#include <sys/prctl.h>
+
 #include <memory>
 #include <utility>
 
 #include "gtest/gtest.h"
+#include "server/base/threads/small_pages.h"
 
 namespace etcdd::mvcc {
 namespace {
@@ -28,6 +31,18 @@ TEST(HugePagesTest, AHeapThatHasNothingLeftGetsMore) {
     last = std::move(next);
   }
   while (last != nullptr) last = std::move(last->before);
+}
+
+TEST(HugePagesTest, TheProcessGetsThemOnlyWhileItAsks) {
+  const auto is_forbidden = [] { return prctl(PR_GET_THP_DISABLE, 0UL, 0UL, 0UL, 0UL) == 1; };
+  ASSERT_EQ(prctl(PR_SET_THP_DISABLE, 0UL, 0UL, 0UL, 0UL), 0);
+  base::ForbidHugePages();
+  EXPECT_TRUE(is_forbidden());
+  {
+    const HugePages huge_pages;
+    EXPECT_FALSE(is_forbidden());
+  }
+  EXPECT_TRUE(is_forbidden());
 }
 
 }  // namespace

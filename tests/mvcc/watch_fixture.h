@@ -54,6 +54,7 @@ class ModelStore : public HistoryReader {
     return changes_[static_cast<size_t>(revision)];
   }
   std::shared_ptr<MemBackend> backend() const { return backend_; }
+  int64_t scanned_records() const { return scanned_records_; }
   int scans() const { return scans_; }  // of its history
 
   // One transaction. Deletions of absent keys do nothing; what remains must not be empty.
@@ -132,7 +133,11 @@ class ModelStore : public HistoryReader {
   int64_t CompactRevision() const override { return compact_revision_; }
   absl::Status Scan(Revision from, int64_t to, Visit visit) const override {
     ++scans_;
-    return ScanHistory(*this, *backend_, from, to, visit);
+    return ScanHistory(*this, *backend_, from, to,
+                       [&](Revision revision, bool is_delete, std::string_view record) {
+                         ++scanned_records_;
+                         return visit(revision, is_delete, record);
+                       });
   }
   absl::StatusOr<base::Bytes> PairAt(std::string_view key, int64_t revision) const override {
     if (revision < compact_revision_) return base::Bytes();
@@ -165,6 +170,7 @@ class ModelStore : public HistoryReader {
   std::vector<std::vector<Change>> changes_;  // by revision
   int64_t compact_revision_ = -1;
   mutable int scans_ = 0;
+  mutable int64_t scanned_records_ = 0;
 };
 
 // A client on one stream. It has room for `room` responses; beyond it Send says false, and when
@@ -184,6 +190,8 @@ class Client : public WatchSink {
     return false;
   }
 
+  size_t unsent_bytes() const override { return unsent; }
+
   // The next response, which must be there.
   etcdserverpb::WatchResponse Read() {
     EXPECT_FALSE(queue_.empty()) << "no response";
@@ -201,6 +209,7 @@ class Client : public WatchSink {
   bool full() const { return full_; }
 
   std::unique_ptr<WatchStream> stream;
+  size_t unsent = 0;
 
  private:
   const size_t room_;

@@ -192,6 +192,7 @@ TEST_P(LongRevisionTest, CancelsOnlyWatchesThatCannotHoldIt) {
     Watch(*one, WithPrev(1, /*fragment=*/false, start));
     Watch(*plain, WatchRange("k", "l", start));
     if (start == 0) DeleteAll(GetParam());
+    clock.AdvanceBy(kEndingInterval * kEndingIntervalsMax);
     ExpectTooLong(Next(*all), revision, kResponseBytes);
     ExpectDeletion(*fragments, kKeys);
     ExpectDeletion(*some, 30);
@@ -208,6 +209,92 @@ TEST_F(WatchMemoryTest, EventsBeforeTheLongRevisionComeFirst) {
   Watch(*client, WithPrev(kKeys, /*fragment=*/false, revision - 2));
   EXPECT_THAT(RevisionsOf(Next(*client)), ElementsAre(revision - 2, revision - 1));
   ExpectTooLong(Next(*client), revision, kResponseBytes);
+}
+
+TEST_F(WatchMemoryTest, TheEndNamesNoFutureRevisionAndAClientThatResumesThereDoesNotSpin) {
+  auto client = NewClient();
+  Watch(*client, WithPrev(kKeys, /*fragment=*/false));
+  const int64_t revision = DeleteAll();
+  EXPECT_EQ(Next(*client).compact_revision(), revision);
+
+  Watch(*client, WithPrev(kKeys, /*fragment=*/false, revision));
+  clock.AdvanceBy(absl::Seconds(2));
+  client->stream->RequestProgress();
+  EXPECT_EQ(client->waiting(), 0U);
+  const int64_t later = Put(Key(0), "later");
+  clock.AdvanceBy(kEndingInterval);
+  EXPECT_EQ(Next(*client).compact_revision(), later);
+  Watch(*client, WithPrev(kKeys, /*fragment=*/false, later));
+  EXPECT_THAT(RevisionsOf(Next(*client)), ElementsAre(later));
+}
+
+TEST(WatchLimitTest, ItCountsTheBytesOfTheResponse) {
+  constexpr int kMany = 3000;  // of 20 bytes or less each
+  WatchHubOptions options;
+  options.history_read_bytes_max = options.fragment_bytes = 5000;
+  options.response_bytes_max = kMany * 20;
+  WatchFixture world(options);
+  std::vector<ModelStore::Op> ops;
+  ops.reserve(kMany);
+  for (int i = 0; i < kMany; ++i) ops.push_back({absl::StrCat("k", 1000 + i), "v"});
+  const int64_t revision = world.Txn(ops);
+  auto client = world.NewClient();
+  client->stream->Create(WatchRange("k", "l", revision));
+  ASSERT_TRUE(client->Read().created());
+  world.RunAll();
+  const WatchResponse response = client->Read();
+  ASSERT_EQ(response.events_size(), kMany);
+  for (int i = 0; i < kMany; ++i) ASSERT_EQ(response.events(i).kv().key(), ops[i].key);
+}
+
+// Each of `count` keys has a watch that begins before a revision which changes them all.
+int64_t RecordsScannedForWatchesOfSingleKeys(int count) {
+  WatchHubOptions options;
+  options.catch_up_watchers_max = 16;
+  options.long_revision_events = 64;
+  WatchFixture world(options);
+  const int64_t start = world.Put("other", "1");
+  std::vector<ModelStore::Op> ops;
+  ops.reserve(count);
+  // In three runs, as a transaction with three ranges has them.
+  for (int i = 0; i < count; ++i) ops.push_back({absl::StrCat("k", 100000 + i * 3 % count), "v"});
+  world.Txn(ops);
+  auto client = world.NewClient(/*room=*/10);
+  for (int i = 0; i < count; ++i) {
+    client->stream->Create(WatchKey(absl::StrCat("k", 100000 + i * 37 % count), start));
+    EXPECT_TRUE(client->Read().created());
+  }
+  for (int i = 0; i < count; ++i) {
+    world.RunAll();
+    const WatchResponse response = client->Read();
+    EXPECT_THAT(
+        EventsOf(response),
+        ElementsAre(HasSubstr(absl::StrCat("k", 100000 + response.watch_id() * 37 % count))));
+  }
+  world.RunAll();
+  EXPECT_EQ(world.hub->stats().slow_watchers, 0U);
+  world.hub->CheckInvariants();
+  return world.store.scanned_records();
+}
+
+TEST(WatchSharingTest, TenTimesTheWatchesOfSingleKeysScanAboutTenTimesTheRecords) {
+  EXPECT_LT(RecordsScannedForWatchesOfSingleKeys(10'000),
+            15 * RecordsScannedForWatchesOfSingleKeys(1000));
+}
+
+TEST(WatchSharingTest, WatchesThatBeginNewestFirstShareReads) {
+  constexpr int kWatches = 2000;
+  WatchFixture world;
+  std::vector<int64_t> revisions;
+  revisions.reserve(kWatches);
+  for (int i = 0; i < kWatches; ++i) revisions.push_back(world.Put(absl::StrCat("k", i), "v"));
+  auto client = world.NewClient();
+  for (int i = kWatches - 1; i >= 0; --i) {
+    client->stream->Create(WatchKey(absl::StrCat("k", i), revisions[i]));
+  }
+  world.RunAll();
+  EXPECT_EQ(client->waiting(), 2U * kWatches);
+  EXPECT_LT(world.store.scans(), kWatches / 20);
 }
 
 TEST_F(WatchMemoryTest, SinkThatCopiesGetsLess) {

@@ -134,11 +134,14 @@ class CheckedClient {
     Expectation& watch = it->second;
     if (response.compact_revision() != 0) {
       EXPECT_FALSE(watch.ended);
-      EXPECT_LT(watch.next, response.compact_revision());
+      // A revision that is too long names itself while it is the newest.
+      const bool is_newest = response.compact_revision() == response.header().revision();
+      EXPECT_LT(watch.next, response.compact_revision() + (is_newest ? 1 : 0));
     }
     if (!response.cancel_reason().empty()) {
       EXPECT_FALSE(watch.create.fragment);
       EXPECT_NE(response.compact_revision(), 0);
+      EXPECT_LE(response.compact_revision(), response.header().revision());
       ++too_long_;
     } else if (response.compact_revision() != 0) {
       EXPECT_EQ(response.header().revision(), 0);
@@ -282,6 +285,7 @@ class Scenario {
     options.catch_up_watchers_max = 1 + Below(20);
     options.catch_up_piece_bytes_max = options.catch_up_response_bytes_max / 4;
     options.fragment_bytes = 100 + Below(400);
+    options.long_revision_events = 1 + Below(8);
     options.progress_interval = absl::Milliseconds(100);
     return options;
   }

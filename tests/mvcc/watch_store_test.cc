@@ -330,6 +330,26 @@ TEST_F(WatchStoreTest, AClientThatDoesNotReadDelaysTheRemovalForALimitedTime) {
   }
 }
 
+TEST_F(WatchStoreTest, AClientWhoseSocketTakesBytesIsNotStalled) {
+  hub_->SetRingBytesMax(0);
+  for (const int seconds : {kPinSecondsMax - 1, kPinSecondsMax}) {
+    Apply({{{"a", "1"}}, {{"a", "2"}}, {{"a", "3"}}});
+    // It begins in history, as a slow watch behind the proxy does.
+    auto client = Watch(store_->revision() - 2, /*room=*/1);
+    clock_.RunReady();
+    Apply({{{"a", "4"}}, {{"a", "5"}}});
+    client->unsent = 1000;
+    CompactAll();
+    for (int second = 0; second < seconds; ++second) {
+      if (second % (kBlockedPinSecondsMax - 2) == 1) --client->unsent;
+      clock_.AdvanceBy(absl::Seconds(1));
+    }
+    EXPECT_EQ(client->Read().events_size(), 3);
+    clock_.RunReady();
+    EXPECT_EQ(client->Read().canceled(), seconds == kPinSecondsMax);
+  }
+}
+
 TEST_F(WatchStoreTest, TheWorkerEncodesALongRevisionAsTheLoopDoes) {
   const std::string value(300, 'v');
   Apply({{{"a", value}, {"b", value}}});

@@ -143,22 +143,27 @@ TEST_F(IdentityScenario, LateAnswerOfItsOwnClusterStopsNoFounder) {
   }
 }
 
-TEST_F(IdentityScenario, OldDiskStopsNoClusterInWhichItsMemberHasServed) {
-  Start(3);
-  CrashAll();
-  const SimDisk::Files old = member(2).disk().CopyFiles(kDataDir);
-  sim_->cluster().ForgetLeaders();
-  for (SimMember* const one : sim_->cluster().Active())
-    one->disk().PutFiles({kDataDir, {}, {}, {}});
-  StartAll();
-  ASSERT_NO_FATAL_FAILURE(AwaitOneId());
-  RunFor(absl::Seconds(1));
-  CrashAll();
-  member(2).disk().PutFiles(old);
-  StartAll();
-  RunFor(absl::Seconds(10));
-  EXPECT_TRUE(member(0).ready() && member(1).ready());
-  EXPECT_TRUE(member(2).running() && !member(2).ready());
+TEST_F(IdentityScenario, OldDiskStopsOnlyANewClusterWithoutWrites) {
+  for (const bool has_writes : {true, false}) {
+    SCOPED_TRACE(has_writes);
+    Start(3);
+    CrashAll();
+    const SimDisk::Files old = member(2).disk().CopyFiles(kDataDir);
+    sim_->cluster().ForgetLeaders();
+    for (SimMember* const one : sim_->cluster().Active())
+      one->disk().PutFiles({kDataDir, {}, {}, {}});
+    StartAll();
+    ASSERT_NO_FATAL_FAILURE(AwaitOneId());
+    if (has_writes) Put(&member(0), "k", "new");
+    RunFor(absl::Seconds(1));
+    CrashAll();
+    member(2).disk().PutFiles(old);
+    StartAll();
+    RunFor(absl::Seconds(10));
+    EXPECT_EQ(member(0).ready(), has_writes);
+    EXPECT_EQ(member(1).ready(), has_writes);
+    EXPECT_TRUE(member(2).running() && !member(2).ready());
+  }
 }
 
 TEST_F(IdentityScenario, DataOfAnOlderReleaseDoesNotJoinASecondCluster) {

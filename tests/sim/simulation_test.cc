@@ -70,7 +70,7 @@ TEST_F(SimulationTest, PlantedEarlyLeaseEndsAreFound) {
 
 TEST_F(SimulationTest, PlantedDoubledProposalsAreFound) {
   EXPECT_THAT(FindPlanted({.doubled_proposals = true}),
-              ::testing::ContainsRegex("nobody asked for|have been served"));
+              ::testing::ContainsRegex("nobody asked for|have been served|takes effect twice"));
 }
 
 }  // namespace

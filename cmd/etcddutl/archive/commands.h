@@ -49,6 +49,7 @@ absl::Status BackupPrune(const BackupFlags& flags, const std::string& form);
 struct RestoreRevision {
   int64_t raise_to = 0;  // 0: the restore keeps the revision
   membership::RevisionReuse reuse = membership::RevisionReuse::kNone;
+  int64_t replaced = 0;  // of the member's old data; 0: not known
 };
 // Reads the member's disk and its own archive too. Adds a warning if revisions may repeat.
 absl::StatusOr<RestoreRevision> RevisionOfRestore(const BackupFlags& flags,

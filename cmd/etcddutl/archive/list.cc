@@ -58,8 +58,8 @@ std::string TimelineText(const OpenedArchive& opened, const archive::Timeline& t
       timeline.has_unlisted_files ? "more than " : "", ShortSize(timeline.stored_bytes), " in ",
       GroupedNumber(timeline.files), " files\n");
   for (const archive::File& step : timeline.clock_steps) {
-    absl::StrAppend(&text, "  clock       went back from ", TimeText(step.end.time), " to ",
-                    TimeText(step.stepped_to), "\n");
+    absl::StrAppend(&text, "  clock       went ", step.StepsForward() ? "forward" : "back",
+                    " from ", TimeText(step.end.time), " to ", TimeText(step.stepped_to), "\n");
   }
   if (timeline.spans.empty()) absl::StrAppend(&text, "  restorable  nothing: there is no base\n");
   for (const archive::Span& span : timeline.spans) {
@@ -96,10 +96,10 @@ std::string TimelineJson(const archive::Timeline* timeline) {
                         PositionJson(span.last), "}");
   };
   const auto gap_json = [](const archive::Gap& gap) {
-    const bool is_missing = gap.kind == archive::Gap::Kind::kFilesMissing;
+    constexpr std::array kCauses = {"not shipped", "files missing", "expired"};  // by Gap::Kind
     return absl::StrCat(R"({"after":)", PositionJson(gap.after), R"(,"before":)",
                         PositionJson(gap.before), R"(,"cause":)",
-                        JsonText(is_missing ? "files missing" : "not shipped"), "}");
+                        JsonText(kCauses.at(static_cast<size_t>(gap.kind))), "}");
   };
   const auto base_json = [](const archive::Chain& chain) {
     return absl::StrCat(R"({"name":)", JsonText(chain.base.Name()), R"(,"at":)",

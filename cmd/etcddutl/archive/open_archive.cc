@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/etcddutl/terminal.h"
@@ -107,9 +108,12 @@ absl::StatusOr<replay::RecoveryPlan> PlanRecovery(const OpenedArchive& opened,
                                                   const replay::RecoveryRequest& request) {
   auto chosen = replay::PlanRecovery(opened.catalog, request);
   if (!absl::IsFailedPrecondition(chosen.status())) return chosen;
-  return absl::FailedPreconditionError(absl::StrCat(
-      chosen.status().message(), ":",
-      TimelineLines(*opened.store, replay::TimelinesMeant(opened.timelines, request.target))));
+  Timelines named = opened.timelines;
+  std::erase_if(named, [&chosen](const Timeline* one) {
+    return !absl::StrContains(chosen.status().message(), one->id.Name());
+  });
+  return absl::FailedPreconditionError(
+      absl::StrCat(chosen.status().message(), ":", TimelineLines(*opened.store, named)));
 }
 
 std::string KeysText(objects::ObjectStore& store, const Timeline& timeline) {

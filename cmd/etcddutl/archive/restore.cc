@@ -13,6 +13,7 @@
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/archive/work.h"
 #include "cmd/etcddutl/lowered_view.h"
+#include "cmd/etcddutl/restore_loss.h"
 #include "cmd/etcddutl/restore_options.h"
 #include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/restore_warning.h"
@@ -73,8 +74,29 @@ absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
       ForTerminal(member.name + "=" + member.peer_urls)));
 }
 
+// Empty if the flags name no members, as for a copy to look at.
+std::vector<std::string> ListedPeerUrls(const RestoreFlags& member) {
+  const auto listed = server::ParseInitialCluster(member.initial_cluster);
+  if (!listed.ok() || member.initial_cluster == RestoreFlags().initial_cluster) return {};
+  return server::PeerUrlsOf(*listed);
+}
+
+// By the names of the files, since the replay comes after the plan. It errs towards a larger loss.
+RestoreLoss LossOf(const replay::RecoveryPlan& plan, int64_t replaced_revision) {
+  archive::Position end = plan.chain->base.end;
+  for (const archive::File& log : plan.timeline->GenerationOf(plan.chain->base).logs) {
+    if (log.end.index > end.index && plan.target.Passes(log.end)) end = log.end;
+  }
+  using Kind = replay::RecoveryTarget::Kind;
+  if (plan.target.kind == Kind::kRevision) end.revision = plan.target.revision;
+  if (plan.target.kind == Kind::kTime) end.time = plan.target.time;
+  return {end.revision, replaced_revision, plan.timeline->newest.revision,
+          ThisMachine().clock->Wall() - end.time, /*is_exact=*/false};
+}
+
 // Checks the member's flags, and asks if the restore replaces data.
-absl::Status PrepareDataDir(RestoreRequest& request, const replay::RecoveryPlan& plan) {
+absl::Status PrepareDataDir(RestoreRequest& request, const replay::RecoveryPlan& plan,
+                            int64_t replaced_revision) {
   const RestoreFlags& member = request.flags->member;
   ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(member));
   ETCDD_ASSIGN_OR_RETURN(request.options, OptionsOf(member, &request.members));
@@ -82,7 +104,8 @@ absl::Status PrepareDataDir(RestoreRequest& request, const replay::RecoveryPlan&
   return ApproveRestore(
       absl::StrCat(is_newest ? replay::PositionText(plan.window.last) : plan.target.ToString(),
                    " of timeline ", plan.timeline->id.Name()),
-      RaiseStep(request.raise_to), member);
+      {"Discard " + LossText(LossOf(plan, replaced_revision)), RaiseStep(request.raise_to)},
+      member);
 }
 
 // `aside` gets the path of the old data, if there was any.
@@ -184,7 +207,8 @@ std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& reb
   return absl::StrCat(
       R"({"timeline":)", JsonText(request.timeline->id.Name()), R"(,"revision":)",
       rebuilt.end.revision, R"(,"time":)", JsonText(replay::TimeText(rebuilt.end.time)),
-      R"(,"logIndex":)", rebuilt.end.index, R"(,"raisedTo":)",
+      R"(,"logIndex":)", rebuilt.end.index, R"(,"newestRevision":)",
+      request.timeline->newest.revision, R"(,"raisedTo":)",
       request.raise_to == 0 ? "null" : absl::StrCat(request.raise_to),
       is_file ? R"(,"file":)" : R"(,"dataDir":)",
       JsonText(is_file ? flags.to_file : flags.member.DataDirOrDefault()), R"(,"base":)",
@@ -218,7 +242,8 @@ absl::StatusOr<RestoreRevision> RevisionOfRestore(const BackupFlags& flags,
                                                    : WarningKind::kRevisionMayRepeat,
                          doubt->text});
   }
-  return RestoreRevision{chosen, replay::ReuseAfterRestore(sources, chosen, is_given)};
+  return RestoreRevision{chosen, replay::ReuseAfterRestore(sources, chosen, is_given),
+                         sources.disk.current};
 }
 
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
@@ -230,16 +255,23 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(request.target, RecoveryTargetOf(flags.target, clock.Wall()));
   ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
-  ETCDD_ASSIGN_OR_RETURN(
-      const replay::RecoveryPlan plan,
-      PlanRecovery(opened, {flags.archive.timeline, request.target, clock.Wall()}));
+  ETCDD_ASSIGN_OR_RETURN(const replay::RecoveryPlan plan,
+                         PlanRecovery(opened, {.timeline = flags.archive.timeline,
+                                               .target = request.target,
+                                               .now = clock.Wall(),
+                                               .peer_urls = ListedPeerUrls(flags.member)}));
+  // The operator must read these before the question.
+  RestoreWarnings of_choice = {{WarningKind::kClockStepped, plan.clock_doubt},
+                               {WarningKind::kOtherTimelines, plan.restore_doubt}};
+  std::erase_if(of_choice, [](const RestoreWarning& one) { return one.text.empty(); });
+  PrintRestoreWarnings(of_choice);
   request.timeline = plan.timeline;
   request.target = plan.target;
   const replay::RevisionSources of_archive{.archived = replay::HighestRevision(opened.catalog)};
   RestoreWarnings doubts;
   ETCDD_ASSIGN_OR_RETURN(const RestoreRevision next, RevisionOfRestore(flags, of_archive, &doubts));
   request.raise_to = next.raise_to;
-  if (flags.to_file.empty()) ETCDD_RETURN_IF_ERROR(PrepareDataDir(request, plan));
+  if (flags.to_file.empty()) ETCDD_RETURN_IF_ERROR(PrepareDataDir(request, plan, next.replaced));
   request.options.reuse = next.reuse;
   Work work(opened.store.get(), "restoring");
   std::string aside;
@@ -262,6 +294,7 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   if (!plan.left_behind.empty())
     warnings.push_back({WarningKind::kOtherTimelines, plan.left_behind});
   PrintRestoreWarnings(warnings);
+  warnings.insert(warnings.end(), of_choice.begin(), of_choice.end());
   std::fputs((is_json ? ResultJson(request, rebuilt, aside, warnings)
                       : ResultOf(request, rebuilt, aside).Text(flags.member))
                  .c_str(),

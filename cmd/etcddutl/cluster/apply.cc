@@ -132,7 +132,7 @@ class Applier {
   absl::Status Approve(const Reading& reading) {
     for (const Host& host : reading.hosts) {
       const std::vector<std::string> files =
-          host.desired.last_seen.Unknown(host.probe.Hashes(), Probe::HashesOf(host.desired));
+          host.desired.last_seen.Unseen(host.probe.Hashes(), Probe::HashesOf(host.desired));
       if (files.empty()) continue;
       SayOnce(absl::StrCat("Warning: this directory has no record of installing the present ",
                            absl::StrJoin(files, ", "), " of ", host.desired.name,

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "cmd/etcddutl/init/layout.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -34,9 +35,20 @@ std::string LastSeen::Text() const {
 
 std::vector<std::string> LastSeen::InstalledByOthers(const FileHashes& machine,
                                                      const FileHashes& folder) const {
+  std::vector<std::string> files = Unseen(machine, folder);
+  std::erase_if(files, [&](const std::string& file) {
+    if (!hashes_.contains(file)) return true;
+    const bool is_key = file == init::kPeerSecret || file == init::kBackupKey;
+    return !is_key && !hashes_.at(file).contains(folder.at(file));
+  });
+  return files;
+}
+
+std::vector<std::string> LastSeen::Unseen(const FileHashes& machine,
+                                          const FileHashes& folder) const {
   std::vector<std::string> files = Replaced(machine, folder);
   std::erase_if(files, [&](const std::string& file) {
-    return !hashes_.contains(file) || hashes_.at(file).contains(machine.at(file));
+    return hashes_.contains(file) && hashes_.at(file).contains(machine.at(file));
   });
   return files;
 }

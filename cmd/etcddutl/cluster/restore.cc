@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -14,6 +15,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/etcddutl/cluster/command_start.h"
 #include "cmd/etcddutl/cluster/commands.h"
 #include "cmd/etcddutl/cluster/fleet.h"
 #include "cmd/etcddutl/cluster/last_seen.h"
@@ -87,16 +89,16 @@ RestoreMachine RestoreMachineOf(const Machine& m, const Probe& probe, bool has_q
 class Restorer {
  public:
   Restorer(const Options& options, RestoreTarget target, RestoreRun run, std::string package,
-           const std::string& package_hash)
+           const std::string& package_hash, absl::Duration begun_monotonic)
       : options_(options),
         target_(std::move(target)),
         package_(std::move(package)),
         package_hash_(package_hash),
+        start_(clock_.get(), begun_monotonic),
         run_(std::move(run)),
         fleet_(options, /*locks=*/true, package_hash) {}
 
   absl::Status Run() {
-    const absl::Time begun_at = clock_->Wall();
     absl::Status done = TakeSteps();
     if (done.ok() || has_ended_) return done;
     std::string text(done.message());
@@ -109,7 +111,7 @@ class Restorer {
     } else if (target_.age && (run_.taken.contains(kInstall) || run_.taken.contains(kBuild))) {
       absl::StrAppend(&text,
                       "\nA repeated command would mean a later time. For the same one, give ",
-                      "--time ", replay::TimeText(begun_at - *target_.age));
+                      "--time ", replay::TimeText(*start_.time() - *target_.age));
     }
     return absl::Status(done.code(), text);
   }
@@ -185,9 +187,26 @@ class Restorer {
       facts.machines.push_back(RestoreMachineOf(m, reading_.hosts[i].probe, facts.has_quorum));
     }
     InParallel(hosts_.size(), [&](size_t i) { ReadRecord(*hosts_[i], facts.machines[i]); });
+    if (!start_.time().has_value() && !run_.aborts && facts.machines.front().fault.empty()) {
+      ETCDD_RETURN_IF_ERROR(FixTime(facts.machines));
+    }
     facts.may_have_used_auth = std::ranges::any_of(facts.machines, &RestoreMachine::has_served) &&
                                facts.has_quorum && fleet_.MayHaveUsedAuth(reading_);
     facts_ = std::move(facts);
+    return absl::OkStatus();
+  }
+
+  // A time such as -10m counts from the start of the command.
+  absl::Status FixTime(const std::vector<RestoreMachine>& machines) {
+    std::vector<const Host*> reached;
+    for (size_t i = 0; i < hosts_.size(); ++i) {
+      if (machines[i].fault.empty()) reached.push_back(hosts_[i]);
+    }
+    ETCDD_RETURN_IF_ERROR(start_.AskMachines(fleet_, reached, target_.age.has_value()));
+    for (std::string& flag : run_.state_flags) {
+      if (!target_.age.has_value() || !flag.starts_with("--time=")) continue;
+      flag = "--time=" + replay::TimeText(*start_.time() - *target_.age);
+    }
     return absl::OkStatus();
   }
 
@@ -358,6 +377,7 @@ class Restorer {
       if (!facts_.machines[i].copy) revisions[i] = RevisionOnDisk(i);
       ETCDD_ASSIGN_OR_RETURN(const std::string output, BuildOn(i, step.choice.flags));
       ETCDD_ASSIGN_OR_RETURN(copies[i], ParseRestoredCopy(output, warnings[i]));
+      copies[i].age = start_.AgeOf(copies[i].time);
       return absl::OkStatus();
     };
     Failures failures = Try(step.machines, build);
@@ -537,6 +557,7 @@ class Restorer {
   const std::string package_;
   const std::string package_hash_;
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+  CommandStart start_;
   RestoreRun run_;
   Fleet fleet_;
   Reading reading_;
@@ -555,6 +576,7 @@ class Restorer {
 
 absl::Status Restore(const Options& options, const RestoreTarget& target,
                      const std::string& package) {
+  const absl::Duration begun = base::NewSystemClock()->Monotonic();
   RestoreRun run;
   run.aborts = target.aborts;
   run.ignores_unreachable = options.ignores_unreachable;
@@ -571,7 +593,7 @@ absl::Status Restore(const Options& options, const RestoreTarget& target,
   run.asks_for_latest = target.backup.empty() && target.state_flags.empty();
   ETCDD_RETURN_IF_ERROR(CheckPackageIsNotTooOld(package));
   ETCDD_ASSIGN_OR_RETURN(const std::string hash, HashOfPackage(package));
-  return Restorer(options, target, std::move(run), package, hash).Run();
+  return Restorer(options, target, std::move(run), package, hash, begun).Run();
 }
 
 }  // namespace etcdd::utl::cluster

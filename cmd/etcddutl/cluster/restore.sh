@@ -73,6 +73,9 @@ fingerprint() {
     "$member"/snap/etcdd.db*/etcdd.db*/* 2>/dev/null | sed -n '/^regular/p' | sha256sum
 }
 
+# BusyBox may print no nanoseconds.
+print_time() { date -u +%Y-%m-%dT%H:%M:%S.%NZ | sed 's/\.[^0-9]*Z$/Z/'; }
+
 # Prints a line for each fact, as `probe` does.
 restore_facts() {
   [ ! -e $restore_ended ] || echo ended

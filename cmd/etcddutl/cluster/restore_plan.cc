@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/etcddutl/cluster/plan.h"
+#include "cmd/etcddutl/restore_loss.h"
 
 namespace etcdd::utl::cluster {
 namespace {
@@ -213,10 +214,11 @@ class RestorePlanner {
                 kStop, "Stop ", ". The cluster is unavailable from then on");
     }
     if (!step) {
-      step = On([](const M& m) { return IsMember(m) && m.phase != kSwitched; }, kSwitch,
-                absl::StrCat("Restore ", choice.state, " on "),
-                ". The cluster then lacks all later writes. The old data moves to "
-                "member.replaced.N");
+      step = On(
+          [](const M& m) { return IsMember(m) && m.phase != kSwitched; }, kSwitch,
+          absl::StrCat("Restore ", choice.state, " on "),
+          absl::StrCat(". This discards ", choice.loss.empty() ? "all later writes" : choice.loss,
+                       ". The old data moves to member.replaced.N"));
     }
     if (!step) return Finish(choice);
     step->choice = choice;
@@ -334,7 +336,10 @@ class RestorePlanner {
     const std::string state = absl::StrCat(
         "revision ", chosen.revision, " of ", run_.file.empty() ? chosen.time : run_.file,
         bump == 0 ? ", with its history" : absl::StrCat(", bumped to ", bump));
-    return Record({run_.new_id, run_.request, state, flags, bump == 0 ? chosen.revision : bump});
+    const RestoreLoss loss{chosen.revision, facts_.used_revision, chosen.newest_revision,
+                           chosen.age};
+    return Record({run_.new_id, run_.request, state, flags, bump == 0 ? chosen.revision : bump,
+                   LossText(loss)});
   }
 
   RestoreStep Abort() const {

@@ -17,6 +17,8 @@
 #include <string>
 #include <vector>
 
+#include "absl/time/time.h"
+
 namespace etcdd::utl::cluster {
 
 // The state that a restore has chosen.
@@ -26,6 +28,7 @@ struct RestoreChoice {
   std::string state;               // for people
   std::vector<std::string> flags;  // with these, every restore has the same result
   int64_t first_revision = 0;      // of the restored cluster
+  std::string loss = {};           // what the restore discards; a record of 1.5.0 does not say
 };
 
 // What `etcddutl restore` says of the data that it has built.
@@ -34,6 +37,8 @@ struct RestoredCopy {
   int64_t raised_to = 0;                 // 0: the revision is kept
   std::string time;                      // empty for a snapshot file
   std::vector<std::string> state_flags;  // likewise
+  std::optional<absl::Duration> age = {};  // likewise; of that time, when the build ended
+  int64_t newest_revision = 0;             // of its timeline; 0: not known
 };
 
 // Where the machine's data is. From kRecorded on, it has a record.
@@ -132,7 +137,7 @@ struct RestoreRun {
   std::string request;
   std::string file;                      // the snapshot file's name; empty for an archive
   std::string members_flag;              // --initial-cluster=...
-  std::vector<std::string> state_flags;  // as typed
+  std::vector<std::string> state_flags;  // as typed, but with an absolute time
   std::string revision_flag;             // empty: the revision is bumped
   bool asks_for_latest = false;          // of the members' own archive
 

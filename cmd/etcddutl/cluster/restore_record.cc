@@ -49,7 +49,7 @@ void DescribeStage(const Probe& stage, RestoreMachine& m) {
 std::string RestoreRecordText(const RestoreChoice& choice, bool ran_before) {
   return absl::StrCat(choice.id, "\n", choice.request, "\n", choice.state, "\n",
                       absl::StrJoin(choice.flags, " "), "\n", choice.first_revision,
-                      ran_before ? kRanWord : "", "\n");
+                      ran_before ? kRanWord : "", "\n", choice.loss, "\n");
 }
 
 void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m) {
@@ -58,9 +58,10 @@ void DescribeRestore(const Probe& probe, const Probe& stage, RestoreMachine& m) 
   const std::string text = probe.FileText(".restore");
   m.was_started = text.ends_with(kRestoredLine);
   std::vector<std::string> lines = absl::StrSplit(absl::StripSuffix(text, kRestoredLine), '\n');
-  lines.resize(5);
+  lines.resize(6);
   m.phase = RestorePhase::kRecorded;
-  m.choice = {lines[0], lines[1], lines[2], absl::StrSplit(lines[3], ' '), LeadingNumber(lines[4])};
+  m.choice = {lines[0], lines[1], lines[2], absl::StrSplit(lines[3], ' '), LeadingNumber(lines[4]),
+              lines[5]};
   m.ran_before = lines[4].ends_with(kRanWord);
   m.is_of_old_tool = lines[4].empty() || absl::StrContains(lines[4], kFollowsWord);
   if (m.is_of_old_tool) return;
@@ -86,6 +87,9 @@ absl::StatusOr<RestoredCopy> ParseRestoredCopy(const std::string& output,
     if (json["raisedTo"].is_number()) copy.raised_to = json["raisedTo"].get<int64_t>();
     if (json["timeline"].is_string() && json["logIndex"].is_number() && json["time"].is_string()) {
       copy.time = json["time"].get<std::string>();
+      if (json["newestRevision"].is_number()) {
+        copy.newest_revision = json["newestRevision"].get<int64_t>();
+      }
       copy.state_flags = {"--timeline=" + json["timeline"].get<std::string>(),
                           absl::StrCat("--log-index=", json["logIndex"].get<uint64_t>())};
     }

@@ -47,10 +47,10 @@ std::optional<membership::MeetingSide> SideOf(const Findings& findings) {
   return std::nullopt;
 }
 
-membership::Meeting MeetingOf(membership::Kinship kinship, const Findings& own,
-                              const Findings& other) {
-  return {kinship, SideOf(own).value_or(membership::MeetingSide()),
-          SideOf(other).value_or(membership::MeetingSide())};
+membership::Meeting MeetingOf(const Findings& own, const Findings& other, bool has_same_past) {
+  return {.own = SideOf(own).value_or(membership::MeetingSide()),
+          .other = SideOf(other).value_or(membership::MeetingSide()),
+          .has_same_past = has_same_past};
 }
 
 // A failover keeps a part of the bootstrap id, and removes the others. It has replaced their
@@ -60,8 +60,7 @@ bool HasReplaced(const Findings& one, const Findings& other) {
       ((one.bootstrap_id ^ other.bootstrap_id) & membership::kBootstrapLineageMask) == 0;
   return has_same_past && Lists(other, one.member_id) && !Lists(one, other.member_id) &&
          one.overview.leader() != 0 && other.overview.leader() == 0 &&
-         DecideMeeting(MeetingOf(membership::Kinship::kSamePast, other, one)) !=
-             membership::Verdict::kServe;
+         DecideMeeting(MeetingOf(other, one, has_same_past)) != membership::Verdict::kServe;
 }
 
 // In all other cases, only the members know who has served where, and one that must yield stops
@@ -76,7 +75,7 @@ std::string OrderText(const Findings& a, const Findings& b) {
 std::string SidesText(const Findings& a, const Findings& b) {
   if (!SideOf(a).has_value() || !SideOf(b).has_value()) return "";
   return absl::StrCat("; at ", a.endpoint, ", ",
-                      DescribeSides(MeetingOf(membership::Kinship::kStranger, a, b)));
+                      DescribeSides(MeetingOf(a, b, /*has_same_past=*/false)));
 }
 
 // Why the two are not of one cluster; empty if they are.

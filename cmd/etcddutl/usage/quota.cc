@@ -105,8 +105,8 @@ void WarnIfNoReserves(const v1::QuotaListResponse& list) {
       stderr);
 }
 
-// Announces a rise of the feature level, and asks on a terminal. Cancelled: the answer is no, and
-// no quota can be set without the rise.
+// Asks before a rise of the feature level. Without a terminal, only --yes agrees. An error: there
+// is no agreement, and no quota can be set without the rise.
 absl::StatusOr<bool> AgreeToRise(const v1::QuotaListResponse& list, bool yes) {
   const bool is_first = list.feature_level() < kFirstQuotaLevel && list.quotas().empty();
   if (!is_first && list.feature_level() != kFirstQuotaLevel) return false;
@@ -114,9 +114,19 @@ absl::StatusOr<bool> AgreeToRise(const v1::QuotaListResponse& list, bool yes) {
       "Warning: this raises the cluster's feature level",
       is_first ? "" : " from 2 to 3, if all members support it",
       ". That cannot be undone: ", "etcd and older releases of etcdd can no longer be members");
-  if (yes || isatty(STDIN_FILENO) == 0) {
+  if (yes) {
     std::fprintf(stderr, "%s\n", warning.c_str());
     return true;
+  }
+  if (isatty(STDIN_FILENO) == 0) {
+    if (is_first) {
+      return absl::FailedPreconditionError(
+          "the first quota raises the cluster's feature level. That cannot be undone: etcd and "
+          "older releases of etcdd can no longer be members. Nothing was changed; add --yes to "
+          "agree");
+    }
+    std::fputs("The feature level stays at 2. Add --yes to raise it to 3\n", stderr);
+    return false;
   }
   if (!is_first) return AskForYes(warning + ". Answer no to set the quota at level 2", stderr);
   if (AskForYes(warning, stderr)) return true;

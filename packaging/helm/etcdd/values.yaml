@@ -40,7 +40,7 @@ auth:
     # Creates the user root and turns authentication on. null: true, unless auth.rbac.enabled, the
     # older name, is false.
     create: null
-    # Empty: the password in the live Secret, or a random one. Set one of these for `helm template`.
+    # Empty: the password in the live Secret, or a random one. `helm template` needs one of these.
     rootPassword: ""
     existingSecret: ""
     existingSecretPasswordKey: ""
@@ -52,20 +52,20 @@ auth:
     ttl: 10m
     privateKey:
       filename: jwt-token.pem
-      # Empty: the key in the live Secret, or a new one. Set it for `helm template`.
+      # Empty: the key in the live Secret, or a new one. `helm template` needs it.
       existingSecret: ""
   # Mutual TLS between the members, from one secret. It cannot change after the installation.
   peerSecret:
     # null: as in the live release; true with existingSecret; true when `helm install` makes a new
     # cluster without auth.peer.secureTransport and auth.join.existingSecret; otherwise false.
     enabled: null
-    # Empty: the secret in the live Secret, or a random one. Set it for `helm template`.
+    # Empty: the secret in the live Secret, or a random one. `helm template` needs it.
     existingSecret: ""
     existingSecretKey: peer-secret
   # An empty member needs this secret to join, if authentication is on or the peer port has TLS.
   # A peer port that has peerSecret or checks client certificates needs none.
   join:
-    # Empty: the secret in the live Secret, or a random one. Set it for `helm template`.
+    # Empty: the secret in the live Secret, or a random one. `helm template` needs it.
     existingSecret: ""
     existingSecretKey: join-secret
   client:

@@ -78,9 +78,9 @@ Chain MakeChain(const Generation& generation, const File& base) {
 void FindSpans(Timeline& timeline, const GenerationId& newest_generation) {
   const GenerationId* generation = nullptr;  // of the last span's end
   const auto add_gap = [&](const Position& before, const GenerationId& next) {
-    timeline.gaps.push_back(
-        {timeline.spans.back().last, before,
-         next == *generation ? Gap::Kind::kFilesMissing : Gap::Kind::kNotShipped});
+    Gap::Kind kind = next == *generation ? Gap::Kind::kFilesMissing : Gap::Kind::kNotShipped;
+    if (before.index <= timeline.given_up_before) kind = Gap::Kind::kExpired;
+    timeline.gaps.push_back({timeline.spans.back().last, before, kind});
   };
   for (Chain& chain : timeline.chains) {
     if (chain.end.index == timeline.newest.index) {
@@ -170,6 +170,8 @@ void Relate(Timeline& parent, Timeline& child, const Origin& origin) {
     File& step = parent.clock_steps.emplace_back();
     step.kind = FileKind::kClockStep;
     step.end = parent.newest;
+    // It is a step back, also if only a heartbeat had the wrong time.
+    step.end.time = std::max({step.end.time, origin.parent_end_time, child.id.began});
     step.stepped_to = child.id.began;
   }
   // A forced member may have had writes that never reached the parent, also if it was moved.
@@ -243,6 +245,7 @@ Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing,
   Catalog catalog;
   std::map<std::string, std::map<std::string, Generation>> folders;
   std::map<std::string, std::vector<FaultRecord>> faults;  // by timeline
+  std::map<std::string, std::optional<MoveRecord>> moves;  // likewise
   for (const objects::ObjectInfo& object : listing) {
     std::optional<File> file = ParseName(object.name);
     if (!file.has_value()) {
@@ -250,6 +253,8 @@ Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing,
         catalog.origins.push_back(*origin);
       } else if (const std::optional<FaultRecord> fault = ParseFaultName(object.name)) {
         faults[fault->file.generation.timeline.Name()].push_back(*fault);
+      } else if (const std::optional<MoveRecord> move = ParseMoveName(object.name)) {
+        moves[move->timeline.Name()] = move;
       } else {
         catalog.foreign.push_back(object);
       }
@@ -270,6 +275,8 @@ Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing,
     }
     timelines.push_back(MakeTimeline(std::move(generations), catalog.origins));
     timelines.back().faults = std::move(faults[name]);
+    timelines.back().move = std::move(moves[name]);
+    timelines.back().files += timelines.back().move.has_value() ? 1 : 0;
     const auto large = listed_from.lower_bound(name);
     timelines.back().has_unlisted_files =
         large != listed_from.end() && large->first.starts_with(name);

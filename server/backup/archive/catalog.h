@@ -22,6 +22,7 @@
 #include "absl/time/time.h"
 #include "server/backup/archive/fault_record.h"
 #include "server/backup/archive/listing.h"
+#include "server/backup/archive/move_record.h"
 #include "server/backup/archive/names.h"
 #include "server/backup/archive/origin.h"
 #include "server/backup/objects/object_store.h"
@@ -87,6 +88,7 @@ struct Gap {
   enum class Kind : uint8_t {
     kNotShipped,    // no member had the entries any more when the store could be reached
     kFilesMissing,  // they were in the archive
+    kExpired,       // they were deleted on purpose, and an earlier base backup has stayed
   };
   Kind kind = Kind::kNotShipped;
 };
@@ -109,6 +111,7 @@ struct Timeline {
   std::vector<File> clock_steps;
   std::optional<File> last_proof;
   std::vector<FaultRecord> faults;
+  std::optional<MoveRecord> move;
   uint64_t files = 0;  // origin records included
   uint64_t stored_bytes = 0;
   bool has_unlisted_files = false;  // the two numbers above lack them

@@ -6,7 +6,33 @@
 
 namespace etcdd::archive {
 
+const File* LastReplay(const Timeline& timeline) {
+  for (auto chain = timeline.chains.rbegin(); chain != timeline.chains.rend(); ++chain) {
+    const std::vector<File>& proofs = timeline.GenerationOf(chain->base).proofs;
+    const auto found = std::find_if(proofs.rbegin(), proofs.rend(), [&](const File& proof) {
+      return !proof.IsOnlyRead() && proof.previous_index == chain->base.end.index &&
+             proof.base_tag == chain->base.tag;
+    });
+    if (found != proofs.rend()) return &*found;
+  }
+  return nullptr;
+}
+
+bool IsLastReplayedBase(const Timeline& timeline, const File& file) {
+  if (file.kind != FileKind::kBase) return false;
+  const File* const replay = LastReplay(timeline);
+  return replay != nullptr && file.tag == replay->base_tag &&
+         file.end.index == replay->previous_index;
+}
+
 std::vector<File> FilesBefore(const Timeline& timeline, const Chain& kept) {
+  const File* const replay = LastReplay(timeline);
+  const auto was_replayed = [replay](const File& file) {
+    if (replay == nullptr || &file == replay) return replay != nullptr;
+    const bool is_its_base = file.kind == FileKind::kBase && file.tag == replay->base_tag;
+    return (is_its_base || file.kind == FileKind::kHash) &&
+           file.end.index == replay->previous_index;
+  };
   std::vector<File> files;
   for (size_t list = 0; list < Generation().Lists().size(); ++list) {
     for (const Generation& generation : timeline.generations) {
@@ -15,7 +41,7 @@ std::vector<File> FilesBefore(const Timeline& timeline, const Chain& kept) {
         const uint64_t index = file.kind == FileKind::kProof ? file.previous_index : file.end.index;
         // A clock step also concerns the entries after it that have its time.
         if (file.kind == FileKind::kClockStep && file.end.time >= kept.base.end.time) continue;
-        if (index < kept.base.end.index) files.push_back(file);
+        if (index < kept.base.end.index && !was_replayed(file)) files.push_back(file);
       }
     }
   }
@@ -76,6 +102,7 @@ std::vector<const Timeline*> ExpiredAncestors(const Catalog& catalog, const Time
     const Origin* left = LeftBehindBy(catalog, *ancestor);
     if (left != nullptr && left->reason == Origin::Reason::kForced) break;
     if (RecordedRetention(*ancestor) > age) break;
+    if (LastReplay(*ancestor) != nullptr && LastReplay(timeline) == nullptr) break;
     expired.push_back(ancestor);
     if (ancestor->has_unlisted_files) break;
   }
@@ -149,6 +176,7 @@ std::vector<std::string> NamesOf(const Timeline& timeline) {
     }
   }
   if (timeline.has_unlisted_files) return names;
+  if (timeline.move.has_value()) names.push_back(timeline.move->Name());
   for (const Origin& origin : timeline.origins) names.push_back(origin.Name());
   return names;
 }

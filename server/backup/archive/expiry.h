@@ -14,7 +14,13 @@
 
 namespace etcdd::archive {
 
-// The files that are needed only to restore states before the base backup of `kept`.
+// The record of the newest restore test that has replayed a base backup which is still there, and
+// not only read its files. May be null.
+const File* LastReplay(const Timeline& timeline);
+// Whether `file` is the base backup of LastReplay.
+bool IsLastReplayedBase(const Timeline& timeline, const File& file);
+// The files that are needed only to restore states before the base backup of `kept`. The base
+// backup of LastReplay is not among them, nor are its hash and that record.
 std::vector<File> FilesBefore(const Timeline& timeline, const Chain& kept);
 // The heartbeats for which a later one exists at the same entry.
 std::vector<File> ReplacedHeartbeats(const Timeline& timeline);
@@ -24,7 +30,8 @@ std::vector<File> ReplacedHeartbeats(const Timeline& timeline);
 std::vector<const Origin*> LineageOf(const Catalog& catalog, const Timeline& timeline);
 // The timelines whose place `timeline` has taken, directly or through others; the oldest first.
 std::vector<const Timeline*> SupersededAncestors(const Catalog& catalog, const Timeline& timeline);
-// The superseded ancestors that may be deleted once `timeline` has this age.
+// The superseded ancestors that may be deleted once `timeline` has this age. One that was replayed
+// stays until `timeline` has been replayed too.
 std::vector<const Timeline*> ExpiredAncestors(const Catalog& catalog, const Timeline& timeline,
                                               absl::Duration age);
 // The time from which the age of a file or of `timeline` counts, if its name says `named`. A clock

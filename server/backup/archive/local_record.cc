@@ -39,17 +39,18 @@ std::optional<LocalRecord> ReadLocalRecord(base::FileSystem& fs, const std::stri
     return std::nullopt;
   }
   NameFields fields(*text);
-  return LocalRecord{fields.Timeline(),        fields.Take<uint64_t>(10),
-                     fields.Take<int64_t>(10), fields.Take<uint64_t>(10),
-                     fields.Take<int64_t>(10), fields.Take<uint32_t>(10),
-                     fields.Take<int>(10) != 0};
+  return LocalRecord{fields.Timeline(),         fields.Take<uint64_t>(10),
+                     fields.Take<int64_t>(10),  fields.Take<uint64_t>(10),
+                     fields.Take<int64_t>(10),  fields.Take<uint32_t>(10),
+                     fields.Take<int>(10) != 0, MovedPeers::From(fields)};
 }
 
 absl::Status WriteLocalRecord(base::FileSystem& fs, const std::string& snap_dir,
                               const LocalRecord& record) {
-  const std::string text = absl::StrCat(
-      record.timeline.Name(), "-", record.index, "-", record.revision, "-", record.fingerprint, "-",
-      record.restored_before, "-", record.url_hash, "-", record.is_encrypted ? 1 : 0);
+  std::string text = absl::StrCat(record.timeline.Name(), "-", record.index, "-", record.revision,
+                                  "-", record.fingerprint, "-", record.restored_before, "-",
+                                  record.url_hash, "-", record.is_encrypted ? 1 : 0);
+  if (!record.moved_peers.after.empty()) absl::StrAppend(&text, "-", record.moved_peers.Text());
   return base::WriteDurably(fs, RecordPath(snap_dir), base::WithChecksum(text));
 }
 

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "server/backup/archive/move_record.h"
 #include "server/backup/archive/names.h"
 #include "server/base/file_system.h"
 
@@ -28,9 +29,12 @@ struct LocalRecord {
   // Not 0: a restore wrote the record, and the new cluster's own revisions begin with this one.
   int64_t restored_before = 0;
   // A hash of the archive's URL, and whether the archive is encrypted. They are kept here because
-  // an archive on an unmounted volume looks like a new one.
+  // an archive on an unmounted volume looks like a new one. The hash is 0 before the first upload,
+  // and after --confirm-no-backup.
   uint32_t url_hash = 0;
   bool is_encrypted = false;
+  // After a restore at peer URLs that the backup did not have.
+  MovedPeers moved_peers = {};
 };
 
 // Returns the record for a directory restored to `end`, with its revision bumped by `raise_by`.

@@ -33,6 +33,13 @@ class NameFields {
     std::from_chars(text.data(), text.data() + text.size(), number, base);
     return number;
   }
+  // The remaining decimal numbers, up to the first that is 0.
+  template <typename Number>
+  std::vector<Number> Rest() {
+    std::vector<Number> numbers;
+    while (const Number number = Take<Number>(10)) numbers.push_back(number);
+    return numbers;
+  }
   absl::Time Time() { return absl::FromUnixMicros(Take<int64_t>(10)); }
   template <typename Enum, size_t kCount>
   Enum Named(const std::string_view (&names)[kCount]) {

@@ -71,8 +71,8 @@ enum class FileKind : uint8_t {
   kProof,  // a base and the log up to `end` were restored, and had those hashes
   // At `end.time` the cluster had committed nothing after `end.index`.
   kHeartbeat,
-  // The entry `end.index` has `end.time`, and a later one was applied at the earlier time
-  // `stepped_to`: a clock was set back, or the clocks of two members differ.
+  // The entry `end.index` has `end.time`. By the clock that followed, it would have `stepped_to`:
+  // a clock has stepped in either direction, or the next member's clock is behind.
   kClockStep,
 };
 
@@ -94,6 +94,7 @@ struct File {
   // The size of the stored object. It comes from the listing, and is not part of the name.
   uint64_t stored_bytes = 0;
 
+  bool StepsForward() const { return stepped_to > end.time; }  // for kClockStep
   // For kProof: whether the restore test only read the files, without replaying them.
   bool IsOnlyRead() const { return tag == 0; }
   // Whether this is the special heartbeat which records that all backups before its position have

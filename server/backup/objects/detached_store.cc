@@ -82,8 +82,8 @@ class DetachedStore final : public ObjectStore {
     return Run([store = store_, copy = std::string(name)] { return store->Delete(copy); });
   }
 
-  absl::Status RemoveAbandoned(absl::Duration age) override {
-    return Run([store = store_, age] { return store->RemoveAbandoned(age); });
+  absl::Status RemoveAbandoned(absl::Duration age, NameFilter is_own) override {
+    return Run([store = store_, age, is_own] { return store->RemoveAbandoned(age, is_own); });
   }
 
   void Cancel() override {

@@ -12,6 +12,7 @@
 #include "server/backup/objects/messages.h"
 #include "server/base/disk/error_number.h"
 #include "server/base/disk/files.h"
+#include "server/base/disk/mount_table.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/shell_word.h"
@@ -94,7 +95,7 @@ class DirectoryStore final : public ObjectStore {
     return absl::IsNotFound(status) ? CheckPresent() : Explain(status);
   }
 
-  absl::Status RemoveAbandoned(absl::Duration age) override {
+  absl::Status RemoveAbandoned(absl::Duration age, NameFilter /*is_own*/) override {
     ETCDD_RETURN_IF_ERROR(Prepare());
     const auto names = fs_->List(unfinished_);
     ETCDD_RETURN_IF_ERROR(Explain(names.status()));
@@ -267,6 +268,14 @@ class DirectoryStore final : public ObjectStore {
   absl::Status Prepare() {
     if (marked_ || cancelled_) return CheckPresent();
     if (must_exist_) ETCDD_RETURN_IF_ERROR(CheckPresent());
+    // A new archive beneath the mount point would be on the member's own disk.
+    if (const auto missing = base::FindMissingMount(*fs_, root_);
+        missing.has_value() && !fs_->Exists(unfinished_)) {
+      return absl::UnavailableError(
+          absl::StrCat("the directory ", Printable(root_), " has no archive, and ",
+                       Printable(missing->point), " is in ", missing->listed_in,
+                       " but is not mounted; mount it. If it is gone for good, remove that entry"));
+    }
     std::string existing = unfinished_;
     while (existing != "/" && !fs_->Exists(existing)) existing = base::ParentOf(existing);
     ETCDD_RETURN_IF_ERROR(Explain(fs_->CreateDirs(unfinished_)));

@@ -304,7 +304,9 @@ class EncryptedStore final : public ObjectStore {
 
   absl::Status Check(Access access) override { return store_->Check(access); }
   absl::Status Delete(std::string_view name) override { return store_->Delete(name); }
-  absl::Status RemoveAbandoned(absl::Duration age) override { return store_->RemoveAbandoned(age); }
+  absl::Status RemoveAbandoned(absl::Duration age, NameFilter is_own) override {
+    return store_->RemoveAbandoned(age, is_own);
+  }
   void Cancel() override { store_->Cancel(); }
   std::string Description() const override { return store_->Description(); }
 

@@ -110,7 +110,9 @@ class ObjectStore {
 
   // Removes what writers of any process began more than `age` ago and did not commit: temporary
   // files and parts of uploads. A writer that still runs then fails. Objects are never touched.
-  virtual absl::Status RemoveAbandoned(absl::Duration age) = 0;
+  // Other programs may upload to a bucket too, so there `is_own` must accept the object's name.
+  using NameFilter = bool (*)(std::string_view name);
+  virtual absl::Status RemoveAbandoned(absl::Duration age, NameFilter is_own) = 0;
 
   // Makes running and later calls return Cancelled at once, also those of readers and writers and
   // also while the store hangs. It does not block, and cannot be undone.

@@ -75,8 +75,7 @@ absl::StatusOr<std::vector<absl::Status>> CheckFiles(const ReplayOptions& place,
 std::vector<absl::Status> FindMissingFiles(const archive::Timeline& timeline) {
   std::vector<absl::Status> missing;
   for (const archive::Gap& gap : timeline.gaps) {
-    if (gap.kind == archive::Gap::Kind::kFilesMissing &&
-        gap.before.index > timeline.given_up_before) {
+    if (gap.kind == archive::Gap::Kind::kFilesMissing) {
       missing.push_back(absl::DataLossError(GapText(timeline, gap)));
     }
   }

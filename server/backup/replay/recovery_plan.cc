@@ -5,6 +5,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "server/backup/archive/expiry.h"
+#include "server/backup/replay/time_target.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::replay {
@@ -87,6 +88,32 @@ std::string LeftBehindText(const archive::Catalog& catalog, const Timeline& time
   return text;
 }
 
+// A test system that was restored from the archive and uploads to it looks like the cluster's
+// successor, as long as the cluster itself writes nothing more.
+absl::Status CheckRestores(const archive::Catalog& catalog, const RecoveryRequest& request,
+                           RecoveryPlan& plan) {
+  for (const Origin* origin : archive::LineageOf(catalog, *plan.timeline)) {
+    const Timeline& child = *catalog.Find(origin->timeline);
+    const Timeline* const parent = catalog.Find(*origin->parent);
+    if (origin->reason != Origin::Reason::kRestore || parent == nullptr) continue;
+    const std::string began = absl::StrCat("timeline ", child.id.Name(), " began at ",
+                                           TimeText(child.id.began), " with a restore");
+    const archive::MovedPeers moved = child.move.value_or(archive::MoveRecord()).peers;
+    if (archive::HasAnyPeerUrl(moved.after, request.peer_urls)) break;
+    if (plan.restore_doubt.empty()) {
+      plan.restore_doubt =
+          absl::StrCat(began, ". If that made a test system, give --timeline ", parent->id.Name());
+    }
+    if (!archive::HasAnyPeerUrl(moved.before, request.peer_urls)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "several clusters have written to this archive: ", began,
+        " onto other peer URLs than these members have, as for a test system. Choose with "
+        "--timeline among ",
+        parent->id.Name(), ", ", plan.timeline->id.Name()));
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 Timelines TimelinesNamed(const archive::Catalog& catalog, const std::string& prefix) {
@@ -108,7 +135,11 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const archive::Catalog& catalog,
   }
   RecoveryPlan plan;
   ETCDD_ASSIGN_OR_RETURN(plan.timeline, ChooseTimeline(named, request.target, request.now));
+  if (request.timeline.empty()) ETCDD_RETURN_IF_ERROR(CheckRestores(catalog, request, plan));
   plan.target = request.target;
+  if (plan.target.kind == RecoveryTarget::Kind::kTime) {
+    plan.clock_doubt = ClockDoubt(*plan.timeline, plan.target.time);
+  }
   plan.chain = ChainsTo(*plan.timeline, plan.target).front();
   plan.window = plan.timeline->spans.back();
   if (plan.target.kind == RecoveryTarget::Kind::kNewest) StopBeforeEmptyFiles(plan);

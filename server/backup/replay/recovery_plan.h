@@ -24,6 +24,7 @@ struct RecoveryRequest {
   absl::Time now;
   // How far back the timeline should reach. By default the shortest retention in its origins.
   std::optional<absl::Duration> retention = {};
+  std::vector<std::string> peer_urls = {};  // of the members that are restored; empty: not known
 };
 
 struct RecoveryPlan {
@@ -37,12 +38,18 @@ struct RecoveryPlan {
   std::string gap;              // the window is shorter than the retention
   std::string left_behind;      // an ancestor has writes that this timeline lacks
   bool has_lost_files = false;  // the files of the gap were in the archive
+
+  // Each text is empty, or says why the state may be another than the request means.
+  std::string clock_doubt;    // the clock has stepped since the target time
+  std::string restore_doubt;  // the request names no timeline, and a restore has begun this one
 };
 
 // The timelines whose names begin with `prefix`, in the catalog's order.
 Timelines TimelinesNamed(const archive::Catalog& catalog, const std::string& prefix);
 
-// NotFound: there is no such timeline. Other errors are those of ChooseTimeline.
+// NotFound: there is no such timeline. FailedPrecondition: the request must name one, because the
+// request's members were replaced by others in the newest one. Other errors are those of
+// ChooseTimeline.
 absl::StatusOr<RecoveryPlan> PlanRecovery(const archive::Catalog& catalog,
                                           const RecoveryRequest& request);
 

@@ -114,6 +114,10 @@ std::string NearestText(const Position* before, const Position* after) {
 }
 
 std::string GapText(const Timeline& timeline, const archive::Gap& gap) {
+  if (gap.kind == archive::Gap::Kind::kExpired) {
+    return absl::StrCat("the backups from ", PositionText(gap.after), " to ",
+                        PositionText(gap.before), " have expired or were given up");
+  }
   if (gap.kind == archive::Gap::Kind::kNotShipped) {
     return absl::StrCat("there is a gap from ", PositionText(gap.after), " to ",
                         PositionText(gap.before), ": those writes never reached the archive");

@@ -1,5 +1,6 @@
 #include "server/backup/replay/restore_member.h"
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/health/advice.h"
+#include "server/membership/cluster.h"
 
 namespace etcdd::replay {
 namespace {
@@ -37,21 +39,34 @@ void DiscountTornUpload(objects::ObjectStore& store, archive::Timeline& timeline
   if (absl::IsDataLoss(read)) logs.back().stored_bytes = 0;
 }
 
-// `choice` is NAME, NAME@TIME or @TIME. A release without times refuses the last two, whereas it
+absl::StatusOr<std::vector<std::string>> StoredPeerUrls(const mvcc::Backend& backend) {
+  membership::Cluster cluster(0, 0);
+  ETCDD_RETURN_IF_ERROR(cluster.Restore(*backend.NewView()));
+  std::vector<std::string> urls;
+  for (const membership::Member& member : cluster.members()) {
+    urls.insert(urls.end(), member.peer_urls.begin(), member.peer_urls.end());
+  }
+  return urls;
+}
+
+// The choice is NAME, NAME@TIME or @TIME. A release without times refuses the last two, whereas it
 // would ignore a variable of their own and restore the latest state.
 absl::StatusOr<RecoveryPlan> PlanForFounder(const archive::Catalog& catalog,
-                                            const std::string& choice, absl::Time now) {
+                                            const server::Config& config, absl::Time now) {
+  const std::string& choice = config.backup.restore_timeline;
   const size_t at = choice.find('@');
-  if (at == std::string::npos) return PlanRecovery(catalog, {.timeline = choice, .now = now});
+  RecoveryRequest request{.timeline = choice.substr(0, at),
+                          .now = now,
+                          .peer_urls = server::PeerUrlsOf(config.initial_cluster)};
+  if (at == std::string::npos) return PlanRecovery(catalog, request);
   const std::string text = choice.substr(at + 1);
   absl::Time time;
   if (!absl::ParseTime(absl::RFC3339_full, text, &time, nullptr)) {
     return absl::InvalidArgumentError(absl::StrCat(
         "\"", absl::CHexEscape(text), "\" is not a time such as 2026-12-26T10:15:00Z"));
   }
-  ETCDD_ASSIGN_OR_RETURN(
-      RecoveryPlan plan,
-      PlanRecovery(catalog, {choice.substr(0, at), RecoveryTarget::OfTime(time), now}));
+  request.target = RecoveryTarget::OfTime(time);
+  ETCDD_ASSIGN_OR_RETURN(RecoveryPlan plan, PlanRecovery(catalog, request));
   // The time may be left over from an earlier restore, and would drop all writes since then.
   if (at == 0 && catalog.IsSuperseded(*plan.timeline)) {
     return absl::FailedPreconditionError(
@@ -112,11 +127,15 @@ absl::StatusOr<Rebuilt> RestoreMember(const RestorePoint& point, const ReplayOpt
       // Members that were restored to different states get different ids, and never form a cluster.
       absl::StrAppend(&options.cluster_token, "/", point.timeline->id.Name(), "/", end.index, "/",
                       point.raise_to);
-      ETCDD_RETURN_IF_ERROR(
-          archive::WriteLocalRecord(*offline.fs, base::ParentOf(path),
-                                    archive::RestoredFrom(point.timeline->id, end, raise_by)));
+      ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> old_urls, StoredPeerUrls(*backend));
       ETCDD_RETURN_IF_ERROR(backup::ForgetMigration(*backend));
       ETCDD_RETURN_IF_ERROR(make_member(options, *backend));
+      ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> urls, StoredPeerUrls(*backend));
+      archive::LocalRecord record = archive::RestoredFrom(point.timeline->id, end, raise_by);
+      if (std::ranges::find_first_of(urls, old_urls) == urls.end()) {
+        record.moved_peers = {archive::HashPeerUrls(urls), archive::HashPeerUrls(old_urls)};
+      }
+      ETCDD_RETURN_IF_ERROR(archive::WriteLocalRecord(*offline.fs, base::ParentOf(path), record));
       return backend->Flush();
     };
     rebuilt = RebuildIn(point, place, path, finish);
@@ -132,13 +151,18 @@ absl::Status RestoreFounder(const ReplayOptions& place, const server::Config& co
   for (archive::Timeline& timeline : catalog.timelines) DiscountTornUpload(*place.store, timeline);
   if (catalog.timelines.empty())
     return absl::NotFoundError("the backup is gone; start the member again");
-  const auto plan = PlanForFounder(catalog, config.backup.restore_timeline, place.clock->Wall());
+  const auto plan = PlanForFounder(catalog, config, place.clock->Wall());
   if (!plan.ok()) {
     return absl::FailedPreconditionError(
         absl::StrCat(WithMemberFlags(plan.status()).message(), ". See ", server::kPageOnTimelines));
   }
   if (!plan->shortfall.empty()) {
     ETCDD_LOG(kWarn, "the backup lacks its newest writes", {{"detail", plan->shortfall}});
+  }
+  for (const std::string& doubt : {plan->clock_doubt, plan->restore_doubt}) {
+    if (doubt.empty()) continue;
+    ETCDD_LOG(kWarn, "check that the restored state is the one that you mean",
+              {base::LogField(WithMemberFlags(absl::UnknownError(doubt)))});
   }
   RestorePoint point{plan->timeline, plan->target};
   const server::DataDir dir(config.data_dir, config.wal_dir);

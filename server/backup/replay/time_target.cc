@@ -20,10 +20,30 @@ bool ChangesNoData(const raft::Entry& entry) {
 
 }  // namespace
 
-// Entries after a step have its time until the clock has caught up. If that clock is the wrong
-// one, they were written up to the length of the step later.
+// Entries after a step back have its time until the clock has caught up. If that clock is the wrong
+// one, they were written up to the length of the step later. So were the entries before a step
+// forward, if the clock was behind.
 bool IsHiddenByStep(const archive::File& step, absl::Time time) {
+  if (step.StepsForward()) return step.end.time < time && time < step.stepped_to;
   return step.end.time <= time && time < step.end.time + (step.end.time - step.stepped_to);
+}
+
+std::string ClockDoubt(const archive::Timeline& timeline, absl::Time time) {
+  const archive::File* longest = nullptr;
+  const auto length = [](const archive::File& step) {
+    return absl::AbsDuration(step.stepped_to - step.end.time);
+  };
+  for (const archive::File& step : timeline.clock_steps) {
+    if (step.end.time < time) continue;
+    if (longest == nullptr || length(step) > length(*longest)) longest = &step;
+  }
+  if (longest == nullptr) return "";
+  return absl::StrCat("after ", TimeText(longest->end.time), " the members' clock went ",
+                      longest->StepsForward() ? "forward" : "back", " by ",
+                      absl::FormatDuration(absl::Trunc(length(*longest), absl::Seconds(1))),
+                      ". If it was wrong at your time already, the restored state is that much ",
+                      longest->StepsForward() ? "later" : "earlier",
+                      " than you have asked for. --revision does not depend on a clock");
 }
 
 absl::StatusOr<TimeTarget::Step> TimeTarget::StepFor(const archive::ArchivedEntry& next,
@@ -48,10 +68,10 @@ absl::StatusOr<TimeTarget::Step> TimeTarget::StepFor(const archive::ArchivedEntr
 
 absl::Status TimeTarget::CheckEnd(const archive::Position& reached) const {
   for (const archive::File& step : timeline_.clock_steps) {
-    if (reached.index > step.end.index && reached.time == step.end.time &&
-        IsHiddenByStep(step, time_)) {
-      return ClockError(step);
-    }
+    const bool has_doubtful_time =
+        step.StepsForward() ? reached.index <= step.end.index
+                            : reached.index > step.end.index && reached.time == step.end.time;
+    if (has_doubtful_time && IsHiddenByStep(step, time_)) return ClockError(step);
   }
   // The parent claims this time, too. If the timeline's clock was behind, it has jumped over it.
   for (const archive::Origin& origin : timeline_.origins) {
@@ -67,6 +87,15 @@ absl::Status TimeTarget::CheckEnd(const archive::Position& reached) const {
 }
 
 absl::Status TimeTarget::ClockError(const archive::File& step) const {
+  if (step.StepsForward()) {
+    return absl::OutOfRangeError(
+        absl::StrCat(RecoveryTarget::OfTime(time_).ToString(), " is not known: after entry ",
+                     step.end.index, " the members' clock went forward from ",
+                     TimeText(step.end.time), " to ", TimeText(step.stepped_to),
+                     ". If it was behind at your time, give the time that it showed, ",
+                     TimeText(time_ - (step.stepped_to - step.end.time)),
+                     ". If it was right, give ", TimeText(step.end.time)));
+  }
   return absl::OutOfRangeError(absl::StrCat(
       RecoveryTarget::OfTime(time_).ToString(), " is not known: after entry ", step.end.index,
       " the members' clock went back from ", TimeText(step.end.time), " to ",

@@ -6,6 +6,7 @@
 // Used by one thread at a time.
 
 #include <cstdint>
+#include <string>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -16,6 +17,9 @@ namespace etcdd::replay {
 
 // Whether this clock step may have given entries written after `time` a timestamp up to `time`.
 bool IsHiddenByStep(const archive::File& step, absl::Time time);
+
+// Says how a later step of the clock may have shifted `time`. Empty if there is no such step.
+std::string ClockDoubt(const archive::Timeline& timeline, absl::Time time);
 
 class TimeTarget {
  public:

@@ -78,8 +78,15 @@ void FindBackupConditions(const archive::Status& status, base::Conditions* out) 
     out->push_back({kBackupBehind, "those of the last " + absl::FormatDuration(lag)});
   }
   if (status.proof_is_partial) {
-    add_finding(kBackupNotTested,
-                "the member has too little memory for a restore test, and has only read the files");
+    const std::optional<archive::Position>& kept = status.dry_run.replayed_base;
+    add_finding(
+        kBackupNotTested,
+        absl::StrCat("the member has too little memory for a restore test, and has only read the "
+                     "files. ",
+                     kept.has_value()
+                         ? absl::StrCat("The last base backup that was replayed has revision ",
+                                        kept->revision, ", and does not expire")
+                         : "No base backup was ever replayed"));
   }
 }
 

@@ -205,8 +205,10 @@ absl::StatusOr<FailoverPlan> PlanFailover(Host& host, const Config& config,
   if (state.yielded.has_value()) {
     plan.refusal = absl::FailedPreconditionError(
         absl::StrCat("it has yielded to another cluster, so choose a member of that one. It holds ",
-                     state.yielded->evidence, ". If that cluster is gone for good, delete ",
-                     YieldMarkPath(DataDir(config.data_dir))));
+                     state.yielded->evidence,
+                     ". If that cluster is gone for good, start this "
+                     "member once with --serve-bootstrap-id=",
+                     base::LogId(state.history.value)));
     return plan;
   }
   if (request.asks_peers && state.history.origin == membership::Origin::kCreatedEmpty &&

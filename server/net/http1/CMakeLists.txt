@@ -18,6 +18,7 @@ etcdd_library(
     http1_client.h
     http1_head.h
     http1_session.h
+    http1_session_exchange.h
     websocket_session.h
   DEPENDS
     Boost::headers

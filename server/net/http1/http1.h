@@ -104,6 +104,8 @@ class Http1Exchange {
     chunk->Clear();
     return Write(std::move(joined));
   }
+  // The bytes of written chunks that the client's socket has not taken yet.
+  virtual size_t unsent_bytes() const { return 0; }
   virtual void End() = 0;
   // Runs `callback` each time the queue has drained after Write had said false.
   virtual void OnWritable(absl::AnyInvocable<void()> callback) = 0;

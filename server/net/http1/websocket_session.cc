@@ -197,6 +197,7 @@ class Conversation final : public Http1Exchange,
   void Respond(Http1Response response) override;
   void StartStream(Http1Response head) override { one_message_ = head.finite; }
   bool Write(std::string chunk) override;
+  size_t unsent_bytes() const override { return queued_bytes(); }
   void End() override;
   void OnWritable(absl::AnyInvocable<void()> callback) override {
     if (Answering()) on_writable_ = std::move(callback);

@@ -225,6 +225,7 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
   bool SendReply(base::Reply message) override;
   bool Push(std::string_view head, const base::Bytes& tail) override;
   bool PushReply(base::Reply message) override;
+  size_t unsent_bytes() const override { return queued(); }
   bool writable() const override;
   void Finish(absl::Status status) override;
 

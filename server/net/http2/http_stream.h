@@ -33,6 +33,7 @@ class HttpStream final : public GrpcStream, public Http1Exchange {
   void Respond(Http1Response response) override;
   void StartStream(Http1Response head) override;
   bool Write(std::string chunk) override;
+  size_t unsent_bytes() const override { return queued(); }
   void End() override;
   void OnWritable(absl::AnyInvocable<void()> callback) override;
   void OnCancel(absl::AnyInvocable<void()> callback) override;

@@ -25,9 +25,6 @@ NEWER = "the archive holds newer writes"
 
 
 class AccidentCase(AutoCase):
-    def await_condition(self, m, name):
-        self.report_where(lambda report: name in names(report), m)
-
     def revision(self, m):
         return self.ask(m, lambda client: client.get(b"k")).header.revision
 
@@ -105,7 +102,7 @@ class LeftoverTest(AccidentCase):
         first.signal(signal.SIGCONT)
         self.assert_waits(second, f"{first.name} holds another one")
 
-    def test_a_newcomer_that_runs_alone_stops_the_only_voter_only_while_it_has_writes(self):
+    def test_a_newcomer_that_runs_alone_with_writes_holds_up_only_a_start_of_the_only_voter(self):
         m, newcomer, _ = self.planned(3)
         self.run_alone(m, m.peer_url, writes=True)
         newcomer.args += ["--initial-cluster-state=new",
@@ -113,9 +110,20 @@ class LeftoverTest(AccidentCase):
         self.await_ready(newcomer.launch())
         self.await_condition(m.start(), "other_cluster")
         self.ask(newcomer, lambda client: client.put(b"own", b"write"))
-        self.assert_waits(m, LEFTOVER)
-        newcomer.kill()
-        self.await_ready(m)
+        self.await_condition(m, "other_cluster")
+        self.ask(m, lambda client: client.put(b"later", b"write"))
+        m.kill()
+        self.assert_waits(m.launch(), LEFTOVER)
+        kill(m, newcomer)
+        self.await_ready(m.launch())
+
+    def test_a_member_under_a_new_host_name_points_to_its_flag(self):
+        m = self.found(self.planned(3))[1]
+        m.terminate()
+        m.args += ["--name", m.name + ".example.com"]
+        m.launch().wait()
+        self.assertIn(f"Set --name (ETCD_NAME) to {m.name}", m.log_text())
+        self.assertNotIn("set-aside", m.log_text())
 
     def test_a_failed_join_founds_no_cluster_without_its_flags(self):
         _, m = self.planned(2, state="existing")

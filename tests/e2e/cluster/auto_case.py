@@ -97,6 +97,9 @@ class AutoCase(DoctorCase):
                                  token=TOKEN, **options)
         return list(self.shop.members)
 
+    def await_condition(self, m, name):
+        self.report_where(lambda report: name in names(report), m)
+
     def found(self, members):
         """Starts them, and writes the key that assert_whole looks for."""
         launch(*members)

@@ -194,6 +194,15 @@ class ClusterCommandTest(cluster_case.ClusterCase):
         desk.do("rm second/*/last-seen.txt && etcddutl init renew --dir second")
         self.assertIn("has no record", desk.do(apply + " --dir second --dry-run"))
 
+    def test_a_job_applies_fresh_checkouts(self):
+        self.desk, m1 = self.machine("desk"), self.machine("m1")
+        self.desk.do("touch etcdd.deb && etcddutl init m1=10.0.0.1 && mv cluster repository")
+        for commit in 1, 2, 3:
+            self.desk.do(f"echo ETCD_LEADER_PRIORITY={commit} >>repository/m1/etcdd.env && "
+                         "rm -rf cluster && cp -a repository cluster && "
+                         f"{APPLY} --allow-downtime --package etcdd.deb")
+        m1.do("grep -x ETCD_LEADER_PRIORITY=3 /etc/default/etcdd")
+
     def test_apply_follows_installs_by_hand(self):
         self.desk, _ = self.machine("desk"), self.machine("m1")
         by_hand = "scp -r cluster/m1 etcdd.deb m1: && ssh m1 sh m1/install.sh etcdd.deb"

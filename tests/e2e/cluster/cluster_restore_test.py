@@ -258,6 +258,14 @@ class ClusterRestoreTest(cluster_case.ClusterCase):
         self.fails(restore, "ca.crt of m1, so it may be an older copy")
         self.assertRegex(desk.do(restore + " --overwrite --dry-run"), "(?s)Install m2.*not tried")
 
+    def test_a_relative_time_needs_clocks_that_agree(self):
+        self.mount_share()
+        desk, m1, *_ = self.create(3, "--backup-url file:///mnt/backups/etcd")
+        await_archived(listed_on(m1, "--env-file /etc/default/etcdd"), 2, exactly=True)
+        desk.do(RESTORE + " --time -1ms --dry-run")
+        self.wrap_program(m1, "date", 'set -- -d "+5 minutes" "$@"')
+        self.fails(RESTORE + " --time -1s", "the machines' clocks differ by")
+
     def test_the_build_sees_the_machine_as_the_member_does(self):
         self.mount_share()
         desk, m1 = self.create(1, "--backup-url file:///mnt/backups/etcd")

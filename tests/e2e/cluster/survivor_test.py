@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Two histories meet over real peer connections. tests/sim/operator has all combinations."""
 
-import os
+import re
 import shutil
 import unittest
 
@@ -133,12 +133,40 @@ class EmptiedFirstMemberTest(AutoCase):
         survivor.args += ["--force-new-cluster"]
         self.await_ready(survivor.launch())
         self.assert_waits(first.launch(), YIELDS)
-        self.assert_waits(first, "If both clusters are to run")
-        kill(first, survivor)
-        survivor.args[-1:] = ["--initial-cluster", self.shop.initial_cluster([survivor])]
+        served, = re.findall(r"--serve-bootstrap-id=\w+", first.log_text())[-1:]
+        first.kill()
+        first.args += [served]
+        first.launch().wait_for_log(APART)
+        self.ask(first, lambda client: client.put(b"own", b"v"))
+        # The flag does not count for the next empty disk.
+        wipe(first)
+        self.assert_waits(first.launch(), YIELDS)
+
+    def test_a_new_cluster_with_writes_goes_on_beside_a_machine_without_a_quorum(self):
+        first, second, forgotten = self.grown()
+        kill(second, forgotten)
+        wipe(first)
+        self.ask(first.launch(), lambda client: client.put(b"new", b"v"))
+        forgotten.launch()
+        first.wait_for_log(APART)
+        self.await_condition(first, "other_cluster")
+        first.kill()
+        self.ask(first.launch(), lambda client: client.put(b"later", b"v"))
+
+    def test_the_first_member_joins_the_survivor_again(self):
+        first, = self.found(self.planned(1, state="new"))
+        first.args += ["--initial-cluster", self.shop.initial_cluster()]
+        survivor = self.add_voter(first)
+        kill(survivor)
+        wipe(first)
+        survivor.args += ["--force-new-cluster", "--initial-cluster",
+                          self.shop.initial_cluster([survivor])]
         self.await_ready(survivor.launch())
-        os.remove(first.data_dir + "/member/snap/etcdd.yielded")
-        self.ask(first.launch(), lambda client: client.put(b"own", b"v"))
+        request = api.message("MemberAddRequest")(peerURLs=[first.peer_url])
+        self.ask(survivor, lambda client: client.MemberAdd(request, timeout=5))
+        first.args += ["--initial-cluster-state=existing",
+                       "--initial-cluster", self.shop.initial_cluster()]
+        self.assertEqual(self.ask(first.launch(), lambda client: client.value(b"k")), b"v")
 
     def test_a_stranger_at_its_address_goes_on(self):
         first, *_ = self.grown()
@@ -183,6 +211,22 @@ class EmptiedListedMemberTest(AutoCase):
         first.launch().wait_for_log("starting etcd server")
         first.kill()
         self.assertIn("it is empty", utl("failover", "--", *first.command()[1:]).stderr)
+
+
+class RebuiltClusterTest(AutoCase):
+    def test_an_old_machine_with_the_name_of_a_new_one_stops_nobody(self):
+        first, second, old = self.found(self.planned(3, state="new"))
+        wipe(first, second)
+        self.shop.members.remove(old)
+        self.addCleanup(old.stop)
+        third = self.shop.joiner()
+        third.name = old.name
+        for m in first, second, third:
+            m.args += ["--name", m.name, "--initial-cluster-state=new",
+                       "--initial-cluster", self.shop.initial_cluster()]
+        launch(first, second, third)
+        first.wait_for_log(APART)
+        self.ask(first, lambda client: client.put(b"new", b"v"))
 
 
 class SwappedAddressesTest(AutoCase):
@@ -259,7 +303,7 @@ class RestoredAloneTest(AutoCase):
 
 def load_tests(loader, *_):
     return side_by_side(loader, EmptiedFirstMemberTest, EmptiedListedMemberTest,
-                        SwappedAddressesTest, RestoredAloneTest)
+                        RebuiltClusterTest, SwappedAddressesTest, RestoredAloneTest)
 
 
 if __name__ == "__main__":

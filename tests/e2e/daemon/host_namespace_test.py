@@ -56,6 +56,10 @@ class NetworkTest(ProxyTest):
         self.assertEqual(utl("du", "--config-file", str(file)).returncode, 0)
         file.write_text("name: a\ndata-dir: d\ncomment: c\nowner: o\n", "utf-8")
         self.assertEqual(utl("du", "--config-file", str(file)).returncode, 0)
+        for of_k3s in ("data-dir: d\ntls-san: [a]\n",
+                       "name: a\ndata-dir: d\ndatastore-endpoint: http://127.0.0.2:1\n"):
+            file.write_text(of_k3s, "utf-8")
+            self.assertNotEqual(utl("du", "--config-file", str(file)).returncode, 0, of_k3s)
 
     def test_wildcards_take_both_families_despite_bindv6only(self):
         setting = pathlib.Path("/proc/sys/net/ipv6/bindv6only")

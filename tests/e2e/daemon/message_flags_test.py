@@ -48,9 +48,9 @@ PRINTED_BY = {
     "cmd/etcddutl/undo/lost/": ["etcddutl backup lost-writes"],
     "cmd/etcddutl/usage/": ["etcddutl du", "etcddutl quota"],
 }
-# A flag of etcd 3.5; a misspelling in an error of etcd, which etcdd repeats; flags of systemctl and
-# dpkg-deb.
-OF_OTHERS = {"--enable-v2", "--log-rotate-config-json", "--no-block", "--field"}
+# A flag of etcd 3.5; a misspelling in an error of etcd, which etcdd repeats; flags of systemctl,
+# dpkg-deb and kubeadm.
+OF_OTHERS = {"--enable-v2", "--log-rotate-config-json", "--no-block", "--field", "--patches"}
 # Comments, raw strings, strings, characters, and the end of a statement.
 TOKEN = re.compile(r'//[^\n]*|R"\(((?s:.*?))\)"|"((?:[^"\\\n]|\\.)*)"|\'(?:[^\'\\\n]|\\.)\'|;')
 FLAG = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*[a-z0-9](?![\w*-])")

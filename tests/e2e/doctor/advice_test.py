@@ -207,12 +207,12 @@ class KubeadmTest(Operator, setups.KubeadmSetup):
         self.follow(m, said, JOIN, others)
         self.assert_one_cluster()
 
-    def test_delete_mark_to_keep_the_empty_cluster(self):
+    def test_serve_own_data_to_keep_the_empty_cluster(self):
         said = self.empty_first_member()
         m, *others = self.members
         for other in others:
             self.stop(other)
-        self.follow(m, said, "stop that cluster for good, ")
+        self.follow(m, said, "To serve this data instead, ")
         self.members, self.keys = [m], set()
         self.assert_one_cluster()
 

@@ -284,7 +284,7 @@ class FaultsTest(DoctorCase):
         m, client = self.one()
 
         def set_quota(keys):
-            return utl("quota", "set", "/app/", "--keys", keys, "--endpoints", m.endpoint)
+            return utl("quota", "set", "--yes", "/app/", "--keys", keys, "--endpoints", m.endpoint)
         client.put(b"/app/1", b"v")
         self.until("a quota", lambda: set_quota("1").returncode == 0)
         self.assertTrue(is_refused(client.put, b"/app/2", b"v"))

@@ -83,7 +83,7 @@ class DoctorTest(DoctorCase):
     def test_a_quota_that_only_one_member_has_seen_refuse(self):
         members = self.started(3).members
         for limits in (("/trial/", "--keys", "1", "--warn-only"), ("/t/", "--bytes", "100")):
-            self.until("a quota", lambda: utl("quota", "set", *limits, "--endpoints",
+            self.until("a quota", lambda: utl("quota", "set", "--yes", *limits, "--endpoints",
                                               members[0].endpoint).returncode == 0)
         self.clients[members[0]].put(b"/trial/a", b"")
         for number, m in enumerate(members):
@@ -91,7 +91,8 @@ class DoctorTest(DoctorCase):
                 self.assertRaises(grpc.RpcError, self.clients[m].put, b"/t/a", b"x" * 200)
                 return any('"/t/"' in each["detail"] for each in report["conditions"])
             self.report_where(names_the_refusal, members[0])
-            utl("quota", "set", "/t/", "--bytes", str(101 + number), "--endpoints", m.endpoint)
+            utl("quota", "set", "--yes", "/t/", "--bytes", str(101 + number), "--endpoints",
+                m.endpoint)
             self.report_where(lambda report: '"/t/"' not in report["conditions"][0]["detail"], m)
 
     def test_transfers_of_the_leader_are_no_fault(self):

@@ -13,6 +13,7 @@ TICKS = {"heartbeat-interval": 50, "election-timeout": 500, "backup-upload-inter
 STEP = re.compile("run `([^`]+)`|stop the member|start the member|put the variables that it prints|"
                   "list all members in its --initial-cluster|repeat that command with --put-back|"
                   "restart all members (?P<how>with|without|with an unused) --(?P<flag>[a-z-]+)|"
+                  r"add (?:--serve-bootstrap-id|ETCD_SERVE_BOOTSTRAP_ID)=(?P<served>\w+)|"
                   r"stop all members, and restore them with (?P<timeline>--timeline \S+)")
 # What a repeated command answers if its first attempt has timed out, but succeeded.
 # Without its line end, the second text would also match a learner that has not caught up.
@@ -151,6 +152,8 @@ class SetupCase(unittest.TestCase):
                     self.change(m, name.lower().replace("_", "-"), value)
             elif step[0].startswith("list"):
                 self.list_members(m, self.members)
+            elif step["served"]:
+                self.change(m, "serve-bootstrap-id", step["served"])
             elif step["flag"]:
                 self.restart_all(step["how"], step["flag"])
             elif step["timeline"]:

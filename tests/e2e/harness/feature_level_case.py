@@ -25,7 +25,7 @@ class FeatureLevelCase(MixedCase, BackupTest):
     def require(self, through):
         """Sets a quota, which raises the level to 3. Returns the refusal, or the empty text."""
         ended = subprocess.run(
-            [utl_binary(), "quota", "set", "/limited/", "--keys", "1", "--endpoints",
+            [utl_binary(), "quota", "set", "--yes", "/limited/", "--keys", "1", "--endpoints",
              through.endpoint], capture_output=True, text=True, timeout=PATIENCE_SECONDS,
             stdin=subprocess.DEVNULL, check=False)
         return f"exit {ended.returncode}: {ended.stderr}" if ended.returncode else ""

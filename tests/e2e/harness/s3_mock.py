@@ -291,6 +291,8 @@ class S3Mock(S3Server):
     def _list(self, request: Request) -> Answer:
         after = request.query.get("start-after", "")
         if token := request.query.get("continuation-token"):
+            if after:  # as S3Proxy answers
+                return _document(_xml("Error", Code="InvalidArgument"), 400)
             after = bytes.fromhex(token.removeprefix("+/= ")).decode()
         keys = sorted(key for key in self.objects
                       if key.startswith(request.query.get("prefix", "")) and key > after)

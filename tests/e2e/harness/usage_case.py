@@ -53,8 +53,10 @@ class UsageCase(BackupTest, ProcessesTest):
     def ask(self, of, *arguments, code=0):
         return self.utl(*arguments, "--endpoints", of.endpoint, code=code)
 
-    def set_quota(self, of, *arguments, answer=None, code=0):
+    def set_quota(self, of, *arguments, answer=None, code=0, agrees=True):
         """What `quota set` says on stderr. With an `answer` it runs on a terminal."""
+        if agrees and answer is None:
+            arguments += ("--yes",)
         keyboard, terminal = pty.openpty()
         self.addCleanup(os.close, keyboard)
         self.addCleanup(os.close, terminal)

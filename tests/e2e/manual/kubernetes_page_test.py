@@ -16,7 +16,8 @@ import polling
 import registry
 from archived import await_archived, listed_on
 from manual import machine, page, reader
-from manual.kubeadm_steps import ARCHIVE, ETCD_IMAGE, OTHER_PODS, SNAPSHOT, KubeadmSteps
+from manual.kubeadm_steps import (ARCHIVE, ARCHIVE_WORDS, ETCD_IMAGE, OTHER_PODS, SNAPSHOT,
+                                  KubeadmSteps)
 
 MANIFESTS = "/etc/kubernetes/manifests"
 KEY = "namespace"
@@ -135,7 +136,7 @@ class KubernetesPageTest(NodesTest):
     def await_last_write(self):
         first = self.nodes[0]
         revision = json.loads(first.do(f"etcdctl get {KEY} -w json"))["header"]["revision"]
-        await_archived(listed_on(first, f"file://{ARCHIVE}"), revision)
+        await_archived(listed_on(first, ARCHIVE_WORDS), revision)
         return revision
 
     def test_an_archive_an_undo_and_a_point_in_time(self):

@@ -41,7 +41,8 @@ class ReferenceTest(ProcessesTest):
                           page.read("docs/reference/metrics.md"))
         listed = {name: (kind, re.findall(r"\w+", labels)) for name, kind, labels in rows}
         m = self.started(2, "--metrics=extensive").members[0]
-        quota = [utl_binary(), "quota", "set", "/a/", "--keys=1", "--endpoints", m.endpoint]
+        quota = [utl_binary(), "quota", "set", "--yes", "/a/", "--keys=1", "--endpoints",
+                 m.endpoint]
         self.until("a quota", lambda: subprocess.run(quota).returncode == 0)
         fetch(m.port, "/readyz")
         served = re.findall(r"(?m)^# TYPE (\w+) (\w+)\n(\w.*)", fetch(m.port, "/metrics")[2])

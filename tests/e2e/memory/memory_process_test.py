@@ -55,6 +55,15 @@ class LockedMemoryTest(ProcessesTest):
         self.assertEqual(client.value(b"k"), value)
 
 
+class HugePagesTest(ProcessesTest):
+    def test_a_serving_member_gets_none_whatever_the_host_s_setting(self):
+        running = self.member().start()
+        self.client(running).put(b"k", b"v")
+        running.terminate()
+        status = pathlib.Path(f"/proc/{running.start().process.pid}/status").read_text("ascii")
+        self.assertRegex(status, r"THP_enabled:\s+0")
+
+
 class DeletedValuesTest(ProcessesTest):
     def test_their_memory_goes_back_without_further_requests(self):
         running = self.member("--memory-limit-bytes", str(4096 * MIB)).start()

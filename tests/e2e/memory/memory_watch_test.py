@@ -71,7 +71,7 @@ class MemoryWatchTest(MemoryCase):
         self.assertEqual(flags, [True] * (len(flags) - 1) + [False])
         end = next(whole)
         self.assertRegex(end.cancel_reason, TOO_LONG % revision)
-        self.assertEqual(end.compact_revision, revision + 1)
+        self.assertEqual(end.compact_revision, revision)
         self.running.wait_for_log("a watch ends as compacted, because one revision does not fit")
         self.assert_never_over_the_limit()
 

@@ -114,6 +114,7 @@ class ImageTest(backup_case.BackupTest):
                         "ETCD_ROOT_PASSWORD_FILE=/dev/null", "ETCD_ROOT_PASSWORD_FILE=/missing"):
             self.assert_start_refused(setting.split("=")[0], "--env", setting)
         self.assert_start_refused("etcd.yaml", "--volume=/opt/bitnami/etcd/conf/etcd.yaml")
+        self.assert_start_refused("ALLOW_NONE_AUTHENTICATION=yes", "--volume=/bitnami/etcd")
 
     def assert_needs_password(self, name):
         self.put_and_get(name, "--user=root:secret")

@@ -10,7 +10,7 @@ import unittest
 import grpc
 
 import api
-from http_pages import fetch
+from http_pages import fetch, metric
 from proxies import ProxyTest
 
 
@@ -63,6 +63,27 @@ class ProxyWatchTest(ProxyTest):
                 self.assertEqual([event.kv.mod_revision for event in reply.events],
                                  list(range(covered + 1, reply.header.revision + 1)))
                 covered = reply.header.revision
+
+    def test_a_slow_client_s_events_are_fetched_about_once_and_it_shares_watches_again(self):
+        self.begin()
+        count, size = 600, 50_000
+        slow = self.stream(*({"key": b"k%d" % number} for number in range(count)))
+        self.stream({"key": b"k0"})
+        written = [self.put(b"k%d" % number, bytes(size)) for number in range(count)]
+        got = []
+        while len(got) < count:
+            got += [event.kv.mod_revision for event in next(slow).events]
+            time.sleep(0.002)
+        self.assertEqual(sorted(got), written)
+
+        def at_member(name):
+            return metric(fetch(self.running.port, "/metrics")[2], name)
+
+        self.assertLess(at_member("etcd_network_client_grpc_sent_bytes_total"), 2.5 * count * size)
+        self.until("one stream", lambda: at_member("etcd_debugging_mvcc_watch_stream_total") == 1)
+        self.until("joined", lambda: at_member("etcd_debugging_mvcc_watcher_total") == count)
+        later = self.put(b"k599")
+        self.assertEqual(self.next_event(slow, b"k599"), later)
 
     # --- compactions
 
@@ -219,6 +240,24 @@ class ProxyWatchTest(ProxyTest):
         with open(f"/proc/{self.front.process.pid}/status", encoding="utf-8") as status:
             peak_kib = int(re.search(r"VmHWM:\s+(\d+)", status.read()).group(1))
         self.assertLess(peak_kib, 150 << 10)
+
+    def test_a_client_that_is_behind_outlasts_a_compaction(self):
+        self.begin()
+        for count in 1500, 100:  # too long to be shared, and not
+            keys = self.fill(count)
+            slow = self.stream(self.LONG)
+            self.delete_all()
+            first = next(slow)
+            later = self.put(keys[0])
+            self.until("the member has the watch", lambda: metric(
+                fetch(self.running.port, "/metrics")[2], "etcd_debugging_mvcc_watcher_total") == 1)
+            self.direct.Compact(api.message("CompactionRequest")(revision=self.put(b"other")))
+            rest = self.joined_fragments(slow)[1] if first.fragment else []
+            self.assertEqual([event.kv.key for event in first.events] + rest, keys)
+            self.assertEqual(self.next_event(slow, keys[0]), later)
+            last = self.put(keys[0])
+            self.assertEqual(self.next_event(slow, keys[0]), last)
+            slow.cancel()
 
     def test_a_cancel_between_fragments_lets_other_watches_go_on(self):
         self.begin()

@@ -65,6 +65,22 @@ class AccidentsTest(restore_case.RestoreTest):
         self.put(one.start(), b"after")
         self.assertEqual(self.restored_pairs(*self.reading), {b"secret": b"hush", b"after": b"v"})
 
+    def test_a_member_that_has_lost_its_url_warns_until_a_person_confirms_it(self):
+        m = self.archiving()
+        m.terminate()
+
+        def warns(*flags, data_dir=m.data_dir):
+            with self.member(*flags, data_dir=data_dir).start() as started:
+                said = self.launch("doctor", "--endpoints", started.endpoint, "-w", "json")
+                by_doctor = "backup_ended" in said.communicate()[0]
+                self.assertEqual("runs without a backup" in started.log_text(), by_doctor)
+                return by_doctor
+
+        self.assertEqual([warns(), warns(), warns("--backup-url", self.url), warns()],
+                         [True, True, False, True])
+        self.assertEqual([warns("--confirm-no-backup"), warns()], [False, False])
+        self.assertFalse(warns(data_dir=self.path("never")))
+
     def test_damage_in_the_timeline_before_a_forced_cluster_is_found(self):
         one = self.archiving()
         self.put(one, b"k")

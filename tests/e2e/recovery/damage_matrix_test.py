@@ -12,6 +12,7 @@ import argparse
 import collections
 import json
 import os
+import pathlib
 import random
 import shutil
 import subprocess
@@ -24,6 +25,7 @@ import grpc
 
 import api
 import damaged_files
+import logins
 import member
 import seeds
 from backup_case import utl_json
@@ -207,7 +209,12 @@ class Outcome:
         with member.Member("--snapshot-count", "150", *advised, data_dir=saved) as new:
             try:
                 new.start()
-                with api.Client(new.endpoint) as client:
+                login = None
+                if report["rootPasswordFile"]:
+                    password = pathlib.Path(report["rootPasswordFile"]).read_text("ascii").strip()
+                    with api.Client(new.endpoint) as client:
+                        login = logins.log_in(client, "root", password)
+                with api.Client(new.endpoint, metadata=login) as client:
                     pairs = client.get(**ALL).kvs
             except (AssertionError, grpc.RpcError) as error:
                 self.problems.append(f"no member starts on what was saved: {str(error)[-500:]}")

@@ -204,6 +204,61 @@ def cut(path):
     os.truncate(path, os.path.getsize(path) - 3)
 
 
+class TestSystemTest(RestoreCase):
+    @staticmethod
+    def flags_of(m):
+        return ["--name", m.name, "--initial-advertise-peer-urls", m.peer_url,
+                "--initial-cluster", f"{m.name}={m.peer_url}"]
+
+    def restored_as(self, m):
+        self.tool("backup", "restore", self.url, "--data-dir", m.data_dir, *self.flags_of(m))
+        self.run_and_stop(m)
+
+    def run_and_stop(self, m):
+        before = len(self.timelines())
+        m.start()
+        self.until("a base", lambda: sum(bool(one["bases"]) for one in self.timelines()) > before)
+        self.client(m).put(b"k", m.data_dir.encode())
+        self.shipped(self.client(m))
+        m.terminate()
+
+    def alone(self, name):
+        made, = self.cluster(1, "--backup-url", self.url).members
+        made.data_dir = self.path(name)
+        return made
+
+    def test_it_is_never_the_latest_state_of_the_live_members(self):
+        live, other = self.alone("live"), self.alone("other")
+        self.run_and_stop(live)
+        self.restored_as(other)
+        first, second = (one["name"] for one in self.timelines())
+
+        self.assertRegex(self.refused(*self.flags_of(live)), f"test system.*{first}, {second}")
+        self.restore("chosen", "--timeline", first, *self.flags_of(live))
+        # The same steps make a cluster on new machines, whose next restore needs no flag.
+        result = self.restore("moved", *self.flags_of(other), "-w", "json")
+        self.assertEqual(result["timeline"], second)
+        self.assertNotIn("test system", str(result["warnings"]))
+        result = self.restore("again", *self.flags_of(self.alone("third")), "-w", "json")
+        self.assertEqual(result["timeline"], second)
+        self.assertIn(f"a test system, give --timeline {first}", str(result["warnings"]))
+
+
+class PlanTest(RestoreCase):
+    def test_it_counts_the_writes_that_a_stopped_backup_lacks(self):
+        m = self.archiving()
+        self.client(m).put(b"k", b"archived")
+        self.shipped(self.client(m))
+        m.terminate()
+        without = self.member(data_dir=m.data_dir).start()
+        for _ in range(7):
+            self.client(without).put(b"k", b"later")
+        without.terminate()
+        for flag in "--dry-run", "--yes":
+            self.assertRegex(self.tool("restore", self.url, "--data-dir", m.data_dir, flag),
+                             r"Discard about 7 revisions and \d+ minutes?, up to revision 9")
+
+
 class DamageTest(RestoreCase):
     def files(self, kind):
         return sorted(glob.glob(f"{self.archive}/*/*/{kind}/*"))

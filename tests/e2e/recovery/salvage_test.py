@@ -110,6 +110,16 @@ class SalvageTest(ProcessesTest):
         self.assertEqual((report["revision"], self.keys(new)), (191, 190))
         self.assertNotIn("restart all clients", str(report) + new.log_text())
 
+    def test_authentication_is_on_after_an_entry_that_cannot_be_read(self):
+        m = self.killed()
+        with open(m.wal_segments()[-1], "r+b") as segment:
+            segment.seek(segment.read().index(b"key180") - 100)
+            segment.write(os.urandom(3000))
+        new, report = self.salvaged(m)
+        self.assertIn("auth disable", str(report["warnings"]))
+        with self.assertRaisesRegex(Exception, "user name is empty"):
+            self.keys(new)
+
     def test_only_the_wal_is_left(self):
         m = self.killed()
         shutil.rmtree(m.backend_dir())

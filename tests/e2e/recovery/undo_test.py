@@ -190,7 +190,7 @@ class QuotaTest(UndoCase):
             for name, size in (b"a-grows", 100), (b"y-shrinks", 900), (b"z-created", 100):
                 client.put(prefix + name, b"w" * size)
             at = ["--endpoints", server.endpoint]
-            self.tool("quota", "set", prefix.decode(), "--keys", 3, "--bytes", 1300, *at)
+            self.tool("quota", "set", "--yes", prefix.decode(), "--keys", 3, "--bytes", 1300, *at)
             self.tool("undo", "--prefix", prefix.decode(), "--revision", revision, "--yes", *at)
             self.assertEqual(pairs(client, prefix), then)
 
@@ -201,7 +201,7 @@ class QuotaTest(UndoCase):
         wipe(client)
         for number in range(300):
             client.put(b"/s/new%d" % number, b"v")
-        quota = ["quota", "set", "/s/", "--endpoints", server.endpoint, "--keys"]
+        quota = ["quota", "set", "--yes", "/s/", "--endpoints", server.endpoint, "--keys"]
         self.tool(*quota, 200)
         said = self.undo(server, "--revision", revision, "--yes", code=1)
         self.assertRegex(said, f"quota of prefix .* again with --revision {revision}")

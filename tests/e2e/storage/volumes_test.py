@@ -99,6 +99,20 @@ class VolumesTest(backup_case.BackupTest, RepairCase):
             m.kill()
             self.assert_serves(m.start())
 
+    def test_no_archive_begins_beneath_a_share_that_is_not_mounted(self):
+        etc, point = self.new_dir(), self.new_dir()
+        with open(etc + "/fstab", "w", encoding="ascii") as fstab:
+            fstab.write(f"server:/share {point} nfs nofail\n")
+        prefix = ["unshare", "--mount", "sh", "-c", f'mount --bind {etc} /etc && exec "$@"', "-"]
+        m = self.member("--backup-url", f"file://{point}/etcd", prefix=prefix).start()
+        self.until("the reason", lambda: "is in /etc/fstab but is not mounted" in m.log_text())
+        self.assert_serves(m)
+        m.terminate()
+        self.assertEqual(os.listdir(point), [])
+        self.mount("--bind", point, point)
+        m.start()
+        self.until("a base", lambda: glob.glob(f"{point}/etcd/*/*/base/*"))
+
     def test_no_empty_start_while_a_disk_of_fstab_is_not_mounted(self):
         for flag, below in ("--data-dir", ""), ("--data-dir", "/./deeper/"), ("--wal-dir", "/wal"):
             with self.subTest(flag=flag, below=below):

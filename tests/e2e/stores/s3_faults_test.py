@@ -130,9 +130,17 @@ class FaultsTest(MockTest):
     def test_abandoned_uploads_of_others_stay(self):
         self.server.page_size = 2
         self.server.uploads = {key: s3_mock.Upload(key, {}, 0, {})
-                               for key in ["etcd/a", "etcd/b", "etcd/c", "etcd2/a"]}
+                               for key in ["etcd/a", "etcd/b", "etcd/c", "etcd2/a",
+                                           "etcd/foreign/a"]}
         self.assert_ok(self.store().call("remove-abandoned", "60"))
-        self.assertEqual(list(self.server.uploads), ["etcd2/a"])
+        self.assertEqual(list(self.server.uploads), ["etcd2/a", "etcd/foreign/a"])
+
+    def test_only_the_first_page_of_a_listing_says_where_it_begins(self):
+        self.server.page_size = 2
+        store = self.store()
+        for name in "abcdef":
+            self.assert_ok(store.write(name, b"1"))
+        self.assertEqual(store.call("list", "", "a"), ["OK", *(f"{name} 1" for name in "bcdef")])
 
     def test_the_check_names_what_is_missing(self):
         store = self.store()

@@ -22,8 +22,8 @@ class QuotaTest(UsageCase):
         m = self.member().start()
         client = self.client(m)
         self.assertEqual(self.quotas(m), [])
-        self.ask(m, "quota", "set", "/a/", "--bytes", "1KiB", "--keys", "2")
-        self.ask(m, "quota", "set", "/w\n\"", "--keys", "1", "--warn-only")
+        self.ask(m, "quota", "set", "--yes", "/a/", "--bytes", "1KiB", "--keys", "2")
+        self.ask(m, "quota", "set", "--yes", "/w\n\"", "--keys", "1", "--warn-only")
         client.put(b"/a/1", b"v" * 1020)
         self.assert_code(EXHAUSTED, 'quota of prefix "/a/" exceeded: it holds 1024 bytes, the '
                          "request adds 4, and the limit is 1024", client.put, b"/a/2", b"")
@@ -52,11 +52,12 @@ class QuotaTest(UsageCase):
     def test_numbers_are_decimal_and_sizes_may_have_fractions(self):
         m = self.member().start()
         for typed, size in (("010", 10), ("1.5GiB", 3 << 29), ("0.1 kb", 100), ("02Mi", 2 << 20)):
-            self.ask(m, "quota", "set", "/a/", "--bytes", typed, "--keys", "010")
+            self.ask(m, "quota", "set", "--yes", "/a/", "--bytes", typed, "--keys", "010")
             [quota] = self.quotas(m)
             self.assertEqual((quota["bytes_limit"], quota["keys_limit"]), (size, 10))
         for typed in "0x10", "1.2.3", "GiB", "8EiB":
-            self.assertIn("such as", self.ask(m, "quota", "set", "/a/", "--bytes", typed, code=1))
+            self.assertIn("such as", self.ask(m, "quota", "set", "--yes", "/a/", "--bytes", typed,
+                                              code=1))
         for command in ("du --depth", "du --limit", "top --limit", "console --port",
                         "undo --prefix a --revision"):
             self.assertIn("decimal", self.ask(m, *command.split(), "0x10", code=1))
@@ -64,7 +65,7 @@ class QuotaTest(UsageCase):
     def test_limits_are_listed_as_typed_and_one_below_the_use_gets_a_warning(self):
         m = self.member().start()
         for size in "2 GiB", "1.5 GiB", "500 MiB", "2 GB", "12.5 MB", "10 B":
-            self.ask(m, "quota", "set", "/a/", "--bytes", size)
+            self.ask(m, "quota", "set", "--yes", "/a/", "--bytes", size)
             self.assertIn(f"0 B of {size} ", self.ask(m, "quota", "list"))
         self.client(m).put(b"/a/1", b"123456")
         limited = "/a/", "--history-bytes", "1MB", "--bytes"
@@ -78,12 +79,14 @@ class QuotaTest(UsageCase):
         for flags, answer in ((), None), ((), "yes"), (("--yes",), "no"):
             m = self.member().start()
             self.assertIn("nothing was changed", self.set_quota(m, *trial, answer="no", code=1))
+            self.assertIn("add --yes", self.set_quota(m, *trial, agrees=False, code=1))
             self.assertEqual((self.level(m), self.quotas(m)), (0, []))
             self.assertIn("raises the cluster's feature level",
                           self.set_quota(m, *trial, *flags, answer=answer))
             self.assertEqual(self.level(m), 3)
         self.ask(m, "quota", "remove", "/a/")
         self.assertEqual(self.set_quota(m, *trial, answer="no"), "")
+        self.assertEqual(self.set_quota(m, *trial, agrees=False), "")
 
     def test_a_refusal_below_the_limit_is_logged(self):
         m = self.member().start()
@@ -94,7 +97,8 @@ class QuotaTest(UsageCase):
     def test_a_repeated_lock_outlasts_the_limit(self):
         m = self.enterContext(member.Cluster(2)).start().members[0]
         client = self.client(m)
-        polling.until("a quota", lambda: utl("quota", "set", "/a/", "--history-bytes", "100",
+        polling.until("a quota", lambda: utl("quota", "set", "--yes", "/a/", "--history-bytes",
+                                             "100",
                                              "--endpoints", m.endpoint).returncode == 0)
         client.grant(1000, 2)
         client.put(b"/a/l/2", b"", lease=2)  # as its first request has, at a member that is gone
@@ -129,9 +133,10 @@ class QuotaTest(UsageCase):
         self.assert_code(EXHAUSTED, "holds 0 bytes, the request adds 5", writes[0])
 
     def test_mistakes(self):
-        self.assertIn("needs --bytes", self.utl("quota", "set", "/a/", code=128))
+        self.assertIn("needs --bytes", self.utl("quota", "set", "--yes", "/a/", code=128))
         for flag in "--bytes=0", "--bytes=-1", "--bytes=2XB", "--bytes=99EiB", "--keys=-1":
-            self.assertIn(flag.split("=")[0], self.utl("quota", "set", "/a/", flag, code=1))
+            self.assertIn(flag.split("=")[0], self.utl("quota", "set", "--yes", "/a/", flag,
+                                                       code=1))
 
     def test_only_root_and_no_use_for_a_stranger(self):
         m = self.member("--bcrypt-cost", "4").start()
@@ -142,7 +147,8 @@ class QuotaTest(UsageCase):
             self.assert_code(grpc.StatusCode.PERMISSION_DENIED, "permission denied",
                              call, alice, "Quota/" + method, **fields)
         self.assertNotIn("raised the feature level", m.messages())
-        self.ask(m, "quota", "set", "", "--bytes", "1", "--user", "root:" + logins.PASSWORD)
+        self.ask(m, "quota", "set", "--yes", "", "--bytes", "1", "--user",
+                 "root:" + logins.PASSWORD)
         self.assert_code(EXHAUSTED, "quota", alice.put, b"alice", b"")
         self.assert_code(grpc.StatusCode.PERMISSION_DENIED, "denied", alice.put, b"bob", b"")
         self.assert_code(grpc.StatusCode.PERMISSION_DENIED, "denied", alice.txn,
@@ -156,7 +162,7 @@ class QuotaTest(UsageCase):
             self.clients[away], "Quota/Set", prefix=b"/old/", limits={"keys": 1}))
         self.assertEqual(away.terminate(), 0)
         self.ask(leader, "quota", "remove", "/old/")
-        self.ask(leader, "quota", "set", "/a/", "--history-bytes", "10kB")
+        self.ask(leader, "quota", "set", "--yes", "/a/", "--history-bytes", "10kB")
         for _ in range(101):
             self.clients[leader].put(b"/a/k", b"v" * 96)
         self.truncate_log(leader)
@@ -176,7 +182,7 @@ class QuotaTest(UsageCase):
 
     def test_a_backup_keeps_quotas_in_etcdd_and_restores_in_etcd(self):
         m = self.member().start()
-        self.ask(m, "quota", "set", "/a/", "--keys", "1")
+        self.ask(m, "quota", "set", "--yes", "/a/", "--keys", "1")
         self.client(m).put(b"/a/1", b"v")
         backup = self.save(m, "backup")
         ours = self.from_backup(backup, "ours", stock=False)

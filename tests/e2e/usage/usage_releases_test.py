@@ -39,7 +39,7 @@ class UsageReleasesTest(UsageCase):
                      endpoint=etcd.endpoint)
         ours.start()
         self.assertIn("(m0) runs etcd 3.",
-                      self.ask(ours, "quota", "set", "/a/", "--keys", "1", code=1))
+                      self.ask(ours, "quota", "set", "--yes", "/a/", "--keys", "1", code=1))
         self.put_somewhere([etcd], b"/a/1", b"")
         self.assertEqual(self.du(ours, "/a/")[0]["keys"], 1)
 
@@ -52,6 +52,7 @@ class UsageReleasesTest(UsageCase):
         said = self.set_quota(m, "/a/", "--bytes", "50", answer="no")
         self.assertIn("Answer no", said)
         self.assertIn("at feature level 2 Kubernetes cannot finish a deletion", said)
+        self.assertIn("stays at 2", self.set_quota(m, "/a/", "--bytes", "50", agrees=False))
         call(client, "Quota/Set", prefix=b"/a/", limits={"bytes": 50})
         for _ in range(2):  # after a kill it applies its log again
             self.assertEqual(self.level(m), 2)

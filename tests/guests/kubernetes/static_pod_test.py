@@ -16,7 +16,7 @@ import node
 import node_case
 from archived import await_archived, listed_by
 from manual import machine, reader
-from manual.kubeadm_steps import ARCHIVE, ETCD_IMAGE, OTHER_PODS, KubeadmSteps
+from manual.kubeadm_steps import ARCHIVE, ARCHIVE_WORDS, ETCD_IMAGE, OTHER_PODS, KubeadmSteps
 from node_case import until
 
 PATCHES = "/etc/kubernetes/patches"
@@ -134,7 +134,7 @@ class SingleNodeTest(StaticPodTest):
 
     def await_archive(self):
         revision = self.revision()
-        await_archived(listed_by(self.node.insist, f"etcddutl backup list file://{ARCHIVE}"),
+        await_archived(listed_by(self.node.insist, f"etcddutl backup list {ARCHIVE_WORDS}"),
                        revision, seconds=guest.PATIENCE_SECONDS, pause_seconds=2)
         return revision
 

@@ -157,7 +157,9 @@ TEST_F(StartDecisionTest, AllCombinationsKeepTheInvariants) {
   for (int number = 0; SetCombination(number); ++number) {
     ASSERT_EQ(Broken(*seen.insert(Next()).first), "") << "combination " << number;
   }
-  EXPECT_EQ(seen.size(), static_cast<size_t>(kReady) + 1);
+  // OnlyANewClusterWithoutWritesYieldsToMembersFromBefore has the case with --serve-bootstrap-id.
+  EXPECT_FALSE(seen.contains(kDropYieldMark));
+  EXPECT_EQ(seen.size(), static_cast<size_t>(kReady));
 }
 
 TEST_F(StartDecisionTest, TheFlagChoosesTheCaseOnlyWithoutAWal) {
@@ -229,7 +231,7 @@ TEST_F(StartDecisionTest, AClusterOfOneIgnoresAnUnusedOneAndWaitsForAPausedPeer)
   EXPECT_EQ(Next(), kWait);
 }
 
-TEST_F(StartDecisionTest, OnlyAClusterThatWasCreatedEmptyYieldsToMembersFromBefore) {
+TEST_F(StartDecisionTest, OnlyANewClusterWithoutWritesYieldsToMembersFromBefore) {
   SetAlone(true);
   for (const size_t at : {0U, 1U}) Answers(at, Kind::kOtherCluster).has_quorum = true;
   for (const Origin origin : {Origin::kRestored, Origin::kFailedOver, Origin::kForced}) {
@@ -237,13 +239,21 @@ TEST_F(StartDecisionTest, OnlyAClusterThatWasCreatedEmptyYieldsToMembersFromBefo
     EXPECT_EQ(Next(), kReady);
   }
   dir_.history.origin = Origin::kCreatedEmpty;
+  dir_.history.value = 0xab;
+  EXPECT_EQ(Next(), kWait);
+  dir_.members.has_writes = false;
+  dir_.has_archive = true;
   const StartStep step = DecideStart(config_, facts_);
   EXPECT_EQ(step.action, kYield);
   dir_.yielded = step.mark;
   facts_.peers = PeersToSurvey(config_, {});
   config_.initial_cluster_state = "new";
   config_.initial_cluster.resize(1);
-  EXPECT_THAT(DecideStart(config_, facts_).reason.message(), HasSubstr("etcdd.yielded"));
+  EXPECT_THAT(DecideStart(config_, facts_).reason.message(), HasSubstr("--serve-bootstrap-id=ab "));
+  config_.served_bootstrap_id = 0xac;
+  EXPECT_EQ(Next(), kWait);
+  config_.served_bootstrap_id = 0xab;
+  EXPECT_EQ(Next(), kDropYieldMark);
 }
 
 TEST_F(StartDecisionTest, ARestoreThatHasNotServedWaitsOnlyForAQuorumOfItsFormerCluster) {

@@ -341,7 +341,8 @@ class AutoAccidents : private FleetSteps {
       return one->member->ready() &&
              (!one->has_clients || one->member->server().store().revision() > 1);
     });
-    const bool is_reached = OneIn(2);
+    // With writes it goes on, because its cluster has another id than theirs.
+    const bool is_reached = OneIn(2) && !one->has_clients;
     if (is_reached) {
       fleet_.Note("peers reach a leftover directory", one);
       MendNetwork();
@@ -362,11 +363,10 @@ class AutoAccidents : private FleetSteps {
     }
     if (OneIn(2)) {
       Isolate(one);
-      const absl::Duration patience = is_reached ? absl::Seconds(10) : kFullStrengthMax;
-      if (fleet_.RunUntil(patience, [one] { return one->member->ready(); }) == is_reached) {
-        fleet_.Fail(is_reached ? "a member that has yielded serves after a restart"
-                               : "a restart needs an answer from a peer");
+      if (!fleet_.RunUntil(kFullStrengthMax, [one] { return one->member->ready(); })) {
+        fleet_.Fail("a restart needs an answer from a peer");
       }
+      fleet_.Crash(one, CrashKind::kKill);
       MendNetwork();
       fleet_.RunFor(absl::Seconds(5));
     }

@@ -9,7 +9,7 @@
 #include "absl/strings/str_split.h"
 #include "server/base/disk/files.h"
 #include "server/config/data_dir.h"
-#include "server/datadir/yield_mark.h"
+#include "server/datadir/bootstrap_id_file.h"
 
 namespace etcdd::sim {
 namespace {
@@ -39,12 +39,12 @@ std::optional<uint64_t> NamedId(const std::string& text) {
 
 std::optional<server::Setup> AdviceFollower::Printed(SimMember* member, Remedy remedy) const {
   const server::DataDir dir(kDataDir);
-  const bool has_yielded = machines_.Says(member, server::YieldMarkPath(dir));
   for (const std::optional<uint64_t> id : {{}, {0}, NamedId(machines_.TextOf(member))}) {
     for (const bool has_data : {true, false}) {
       server::Setup setup = SetupOf(FlagsOf(member), id);
       setup.has_data = has_data;
-      setup.mark = has_yielded ? server::YieldMarkPath(dir) : server::RestoredMarkPath(dir);
+      setup.mark = server::RestoredMarkPath(dir);
+      setup.bootstrap_id = server::StoredBootstrapId(member->disk(), dir).value;
       if (machines_.Says(member, Advice(remedy, setup))) return setup;
     }
   }
@@ -92,6 +92,9 @@ bool AdviceFollower::TakeStep(SimMember* member, server::RemedyStep step,
       return true;
     case kDeleteMark:
       return base::RemoveDurably(member->disk(), setup.mark).ok();
+    case kNameBootstrapId:
+      FlagsOf(member).served_bootstrap_id = setup.bootstrap_id;
+      return true;
     case kStart:
       commands_.Restart(member);
       return true;
@@ -175,7 +178,7 @@ bool AdviceFollower::FollowAll(const std::vector<SimMember*>& preferred) {
       return Follow(member, Remedy::kRestoreAtStart, {});
     }
     if (ListMembersIfTold(member)) return true;
-    if (!machines_.Says(member, "holds a cluster of one") || Printed(member, Remedy::kDeleteMark))
+    if (!machines_.Says(member, "holds a cluster of one") || Printed(member, Remedy::kServeOwnData))
       continue;
     // The operator keeps the first of several clusters of one.
     JoinAllTo(member);
@@ -185,8 +188,8 @@ bool AdviceFollower::FollowAll(const std::vector<SimMember*>& preferred) {
   if (RegainQuorum()) return true;
   // No other data is left, so a member that has yielded keeps its own.
   for (SimMember* const member : preferred_) {
-    if (const auto setup = Printed(member, Remedy::kDeleteMark)) {
-      return Follow(member, Remedy::kDeleteMark, *setup);
+    for (const Remedy remedy : {Remedy::kServeOwnData, Remedy::kDeleteMark}) {
+      if (const auto setup = Printed(member, remedy)) return Follow(member, remedy, *setup);
     }
   }
   return true;
@@ -230,8 +233,10 @@ bool AdviceFollower::JoinAllTo(SimMember* kept) {
 bool AdviceFollower::RegainQuorum() {
   for (const bool may_overrule : {false, true}) {
     for (SimMember* const member : preferred_) {
-      if (machines_.Says(member, "this member is empty") || Printed(member, Remedy::kDeleteMark))
+      if (machines_.Says(member, "this member is empty") ||
+          Printed(member, Remedy::kServeOwnData) || Printed(member, Remedy::kDeleteMark)) {
         continue;
+      }
       if (Follow(member, Remedy::kFailOver, SetupOf(FlagsOf(member)))) return true;
       const bool has_overruled = may_overrule && Printed(member, Remedy::kOverruleFailover) &&
                                  Follow(member, Remedy::kOverruleFailover, {});

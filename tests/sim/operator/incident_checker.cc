@@ -120,6 +120,9 @@ void IncidentChecker::Refresh(SimMember* member) {
     if (Holds(member, key)) seen.keys.insert(key);
   }
   seen.history = HistoryOf(member);
+  seen.cluster_id = member->server().identity().cluster_id;
+  seen.member_id = member->server().identity().member_id;
+  seen.has_writes = member->server().store().revision() > 1;
   if (is_past_ || seen.origin == Origin::kStranger) return;
   if (!std::ranges::includes(seen.keys, snapshot_keys_)) {
     seen.origin = Origin::kCreatedEmpty;
@@ -168,7 +171,17 @@ void IncidentChecker::AfterStep() {
   for (SimMember* const member : machines_.all()) {
     Seen& seen = seen_[member];
     if (seen.origin != Origin::kCreatedEmpty) continue;
-    seen.is_warned |= is_reached && member->alive();
+    // With writes, it stops only for a leader that counts its member in the same cluster.
+    const auto leads_it = [&](SimMember* peer) {
+      return has_past(peer) && Leads(peer) &&
+             peer->server().identity().cluster_id == seen.cluster_id &&
+             peer->server().cluster().member(seen.member_id) != nullptr;
+    };
+    const bool has_writes = std::ranges::any_of(seen_, [&seen](const auto& one) {
+      return one.second.history == seen.history && one.second.has_writes;
+    });
+    seen.is_warned |= member->alive() &&
+                      (has_writes ? std::ranges::any_of(machines_.all(), leads_it) : is_reached);
     if (!seen.is_warned || !member->ready()) continue;
     Fail(is_reached ? "an empty cluster serves beside a peer with its past"
                     : "an empty cluster serves again after a restart",

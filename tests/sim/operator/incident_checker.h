@@ -62,6 +62,9 @@ class IncidentChecker final : public Observer {
     bool has_served = false;  // from the data that the incident has left it
     bool is_warned = false;   // it has run an empty cluster beside a peer with its past
     std::string last_write;   // that it was sent; empty: it was not ready
+    uint64_t cluster_id = 0;  // like the next two, when it last ran
+    uint64_t member_id = 0;
+    bool has_writes = false;
   };
 
   void Refresh(SimMember* member);

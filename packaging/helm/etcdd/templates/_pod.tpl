@@ -91,6 +91,8 @@ ALLOW_NONE_AUTHENTICATION: "no"
 {{- if $values.usePasswordFiles }}
 ETCD_ROOT_PASSWORD_FILE: /opt/bitnami/etcd/secrets/password
 {{- end }}
+{{- else }}
+ALLOW_NONE_AUTHENTICATION: "yes"
 {{- end }}
 {{- if include "etcdd.tokenSecret" . }}
 {{- with $values.auth.token }}

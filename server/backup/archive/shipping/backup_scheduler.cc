@@ -471,7 +471,10 @@ void BackupScheduler::SweepUploads() {
   swept_at_ = context_.now();
   context_.Run(
       context_.chores, lifetime_,
-      [store = context_.store] { return store->RemoveAbandoned(kAbandonedAfter); },
+      [store = context_.store] {
+        const auto is_own = [](std::string_view name) { return ParseName(name).has_value(); };
+        return store->RemoveAbandoned(kAbandonedAfter, is_own);
+      },
       [this](const absl::Status& status) {
         Report("failed to remove unfinished uploads of the backup", status);
       });

@@ -214,6 +214,19 @@ std::optional<File> LastTest(const Timeline& timeline) {
   return std::nullopt;
 }
 
+std::optional<Position> LastReplayedBase(const Catalog& catalog, const Timeline& own) {
+  std::vector<const Timeline*> history = SupersededAncestors(catalog, own);
+  history.push_back(&own);
+  std::optional<Position> base;
+  for (const Timeline* timeline : history) {
+    const File* const replay = LastReplay(*timeline);
+    for (const Chain& chain : timeline->chains) {
+      if (replay != nullptr && chain.base.tag == replay->base_tag) base = chain.base.end;
+    }
+  }
+  return base;
+}
+
 // The recorded timeline, or else the only one with the member's bootstrap id. May be null.
 const Timeline* TimelineOfDirectory(const Catalog& catalog, const Expectation& expected) {
   replay::Timelines related;
@@ -290,6 +303,7 @@ absl::StatusOr<Unusable> Rehearse(objects::ObjectStore& store, const Expectation
   const Timeline& own = **found;
   result->timeline = own.id.Name();
   result->proof = LastTest(own);
+  result->replayed_base = LastReplayedBase(catalog, own);
   if (expected.trusts_records) result->recorded = RecordedFaults(catalog, own);
   result->other_cluster = OtherLiveCluster(catalog, own, expected);
   result->is_left_for_clock = std::ranges::any_of(catalog.origins, [&](const Origin& one) {

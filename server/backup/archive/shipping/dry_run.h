@@ -75,6 +75,8 @@ struct DryRun {
   // A member has begun another timeline, because this one ends in the future by its clock.
   bool is_left_for_clock = false;
   std::optional<File> proof;  // the last restore test of a base that is still there
+  // The last base backup that was replayed, in this timeline or one that it has replaced.
+  std::optional<Position> replayed_base;
   Faults recorded;
 
   // As in replay::RecoveryPlan.

@@ -7,6 +7,7 @@
 
 #include "server/backup/archive/base_file.h"
 #include "server/backup/archive/chain_reader.h"
+#include "server/backup/archive/expiry.h"
 #include "server/backup/archive/log_file.h"
 #include "server/base/status_macros.h"
 
@@ -37,7 +38,7 @@ absl::StatusOr<FileChecker::Findings> FileChecker::Round(
   const auto add = [&](const Timeline* timeline, const std::vector<File>& list) {
     const uint64_t first = FirstIndexToRead(*timeline, since);
     for (const File& file : list) {
-      if (file.end.index < first) continue;
+      if (file.end.index < first && !IsLastReplayedBase(*timeline, file)) continue;
       // The restore that ended before an ancestor's last file has reported it.
       if (timeline != timelines.back() && &file == &list.back() && file.stored_bytes == 0) continue;
       auto read = known.extract(file.Name());
@@ -97,10 +98,12 @@ absl::Status FileChecker::Read(const Timeline& timeline, const File& file,
   read_bytes_ += file.stored_bytes;
   if (cancelled) return stop();
   if (file.kind == FileKind::kLog) return ReadLog(store_, file).status();
-  ETCDD_RETURN_IF_ERROR(ReadUnlistedLog(store_, timeline, file, [&](uint64_t bytes) {
-    read_bytes_ += bytes;
-    return cancelled ? stop() : absl::OkStatus();
-  }));
+  if (file.end.index >= timeline.given_up_before) {
+    ETCDD_RETURN_IF_ERROR(ReadUnlistedLog(store_, timeline, file, [&](uint64_t bytes) {
+      read_bytes_ += bytes;
+      return cancelled ? stop() : absl::OkStatus();
+    }));
+  }
   return ReadBasePieces(store_, file,
                         [&](std::string_view) { return cancelled ? stop() : absl::OkStatus(); });
 }

@@ -32,6 +32,7 @@ class Marks {
   // needed if the archive loses entries and they are uploaded again.
   void DropBefore(uint64_t index);
 
+  const Mark& last() const { return marks_.back(); }
   // The mark of the batch that contains this entry. Requires: a mark is at or after `index`.
   const Mark& Of(uint64_t index) const { return *From(index); }
   // The marks of the batches that contain these entries. Requires: a mark is at or after `last`.

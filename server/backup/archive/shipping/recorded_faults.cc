@@ -22,7 +22,8 @@ std::vector<const Timeline*> WithAncestors(const Catalog& catalog, const Timelin
 
 bool IsKept(const Timeline& timeline, const File& file) {
   const auto generation = std::ranges::find(timeline.generations, file.generation, &Generation::id);
-  if (generation == timeline.generations.end() || file.end.index < timeline.given_up_before)
+  if (generation == timeline.generations.end()) return false;
+  if (file.end.index < timeline.given_up_before && !IsLastReplayedBase(timeline, file))
     return false;
   return std::ranges::any_of(
       file.kind == FileKind::kBase ? generation->bases : generation->logs,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <utility>
 
 #include "server/backup/archive/expiry.h"
 #include "server/base/log.h"
@@ -24,7 +23,6 @@ Retention::Retention(const base::Clock* clock, absl::Duration retention,
     : clock_(*clock),
       retention_(retention),
       pause_max_(std::min(base_interval + base_interval / 8, retention) + kBaseDelayMax),
-      monotonic_zero_(clock->Wall() - clock->Monotonic()),
       steady_since_(clock->Wall()) {}
 
 void Retention::OnTakeover(absl::Time last_entry) {
@@ -68,12 +66,10 @@ std::vector<std::string> Retention::Expired(const Catalog& catalog, const Timeli
 }
 
 void Retention::WatchClock() {
-  const absl::Time now = clock_.Wall();
-  const absl::Time zero = now - clock_.Monotonic();
-  const absl::Duration jump = zero - std::exchange(monotonic_zero_, zero);
+  const absl::Duration jump = clock_watch_.TakeStep();
   if (absl::AbsDuration(jump) <= kClockStepMax) return;
   has_jumped_ = true;
-  steady_since_ = now;
+  steady_since_ = clock_.Wall();
   ETCDD_LOG(kWarn, "the clock has jumped; no backup is deleted for the time of --backup-retention",
             {{"jump", base::LogDuration(jump)}});
 }

@@ -1,7 +1,8 @@
 #pragma once
 
 // Applies --backup-retention. It finds the newest base backup that is older than the retention, has
-// passed a restore test, and was read completely by this process. All files before it expire.
+// passed a restore test, and was read completely by this process. All files before it expire, apart
+// from the last base backup that was replayed (expiry.h).
 // Superseded timelines expire once their own recorded retention has passed too.
 //
 // A wrong clock must only delay deletions. So:
@@ -19,6 +20,7 @@
 
 #include "absl/time/time.h"
 #include "server/backup/archive/catalog.h"
+#include "server/backup/archive/shipping/clock_watch.h"
 #include "server/base/clock.h"
 
 namespace etcdd::archive {
@@ -45,8 +47,8 @@ class Retention {
   const base::Clock& clock_;
   absl::Duration retention_;
   const absl::Duration pause_max_;  // between two bases of a cluster that writes
-  absl::Time monotonic_zero_;       // by the wall clock, at the last look
-  absl::Time steady_since_;         // the start, or the last jump
+  ClockWatch clock_watch_{&clock_};
+  absl::Time steady_since_;  // the start, or the last jump
   bool has_jumped_ = false;
   absl::Time last_entry_;
   absl::Time takeover_;

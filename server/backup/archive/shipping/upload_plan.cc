@@ -32,6 +32,9 @@ UploadStep NextUploadStep(const UploadFacts& facts) {
   if (facts.has_origins && facts.is_store_writable && TrustsTail(facts.state)) {
     return UploadStep::kUploadOrigin;
   }
+  if (facts.has_clock_steps && facts.is_store_writable && TrustsTail(facts.state)) {
+    return UploadStep::kUploadClockStep;
+  }
   if (facts.is_listing_requested) return UploadStep::kListWholeArchive;
   return Uploads(facts.state) ? NextStepOfUploader(facts) : NextStepOfOthers(facts);
 }

@@ -67,6 +67,7 @@ enum class UploadStep : uint8_t {
   kListAfterTail,
   kListWholeArchive,
   kUploadOrigin,
+  kUploadClockStep,
   kUploadHeartbeat,
   kUploadLog,
 };
@@ -85,6 +86,7 @@ struct UploadFacts {
   bool is_listing_requested = false;  // of the whole archive
   bool is_listing_due = false;        // by its interval
   bool is_log_due = false;
+  bool has_clock_steps = false;  // that the archive lacks
 };
 
 // Requires: no step is running.

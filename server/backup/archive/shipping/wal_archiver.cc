@@ -7,6 +7,7 @@
 #include "server/backup/archive/shipping/encryption_check.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
+#include "server/base/status_macros.h"
 
 namespace etcdd::archive {
 namespace {
@@ -49,6 +50,7 @@ WalArchiver::WalArchiver(const Context* context, std::function<void()> on_progre
   marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), /*is_late=*/true});
   NoteForcedRevision();
   ScheduleHeartbeat();
+  WatchClock();
   Wake();
   Step();
 }
@@ -56,6 +58,7 @@ WalArchiver::WalArchiver(const Context* context, std::function<void()> on_progre
 WalArchiver::~WalArchiver() {
   context_.loop->Cancel(timer_);
   context_.loop->Cancel(heartbeat_timer_);
+  context_.loop->Cancel(clock_timer_);
 }
 
 void WalArchiver::WhenShipped(Shipped done) {
@@ -111,7 +114,8 @@ UploadFacts WalArchiver::Facts() const {
       .is_listing_requested = is_listing_requested_,
       .is_listing_due = now - listed_at_ >= listing_interval,
       .is_log_due = ships() && (now - shipped_at_ >= options_.ship_interval || waiter_ ||
-                                shutdown_ || tail_->position.index < due_index_ || IsFileFull())};
+                                shutdown_ || tail_->position.index < due_index_ || IsFileFull()),
+      .has_clock_steps = !clock_steps_.empty()};
 }
 
 bool WalArchiver::HasBacklog() const {
@@ -143,6 +147,7 @@ void WalArchiver::NoteForcedRevision() {
 
 void WalArchiver::OnApplied() {
   NoteForcedRevision();
+  NoteClockStep();
   marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), !source_.keeps_up()});
   Wake();
   // By the next tick a fast cluster's entries would have to be read back from the WAL's files.
@@ -161,7 +166,7 @@ void WalArchiver::Tick() {
       ships() ? state_ == UploadState::kVerifying || heartbeat_ != HeartbeatState::kNotDue
               : source_.leads();
   if (HasBacklog() || busy_since_.has_value() || store_ != StoreState::kWritable ||
-      !origins_.empty() || is_listing_requested_ || role_has_work) {
+      !origins_.empty() || !clock_steps_.empty() || is_listing_requested_ || role_has_work) {
     timer_ = context_.loop->PostAfter(kWalArchiverTick, [this] { Tick(); });
   }
   const absl::Duration now = context_.now();
@@ -209,6 +214,8 @@ void WalArchiver::Step() {
       return List(SearchScope::kWholeArchive);
     case UploadStep::kUploadOrigin:
       return UploadOrigin();
+    case UploadStep::kUploadClockStep:
+      return UploadClockStep();
     case UploadStep::kUploadHeartbeat:
       return UploadHeartbeat();
     case UploadStep::kUploadLog:
@@ -327,9 +334,16 @@ void WalArchiver::UploadOrigin() {
   origin.timeline = tail_->generation.timeline;
   origin.retention = absl::Trunc(options_.retention, absl::Microseconds(1));
   origin.tag = context_.NewTag();
+  MoveRecord move{origin.timeline, {}};
+  if (ancestry_.record.has_value()) move.peers = ancestry_.record->moved_peers;
   context_.Run(
       context_.shipping, lifetime_,
-      [store = context_.store, origin] { return WriteOrigin(*store, origin); },
+      [store = context_.store, origin, move] {
+        ETCDD_RETURN_IF_ERROR(WriteOrigin(*store, origin));
+        if (origin.reason != Origin::Reason::kRestore || move.peers.after.empty())
+          return absl::OkStatus();
+        return store->Put(move.Name(), EncodeHeader(move.Name(), {}));
+      },
       [this](const absl::Status& status) {
         if (status.ok()) origins_.pop_back();
         if (absl::IsFailedPrecondition(status)) DoubtTail();
@@ -386,7 +400,8 @@ void WalArchiver::Upload(std::vector<raft::Entry> entries) {
 void WalArchiver::OnShipped(absl::StatusOr<UploadedLog> shipped) {
   if (!shipped.ok()) return EndWork(shipped.status());
   heartbeat_.MoveTo(HeartbeatState::kNotDue);
-  last_step_ = shipped->last_step;
+  if (clock_steps_.empty()) last_step_ = shipped->last_step;
+  last_upload_ = shipped->tail;
   shipped_bytes_ += shipped->file.stored_bytes;
   // Another member may have begun a generation while this one's first file was on its way.
   if (shipped->file.previous_index < tail_->generation.first_index && !source_.leads()) {

@@ -11,6 +11,8 @@
 // While the archive has all applied entries, the uploading member writes a heartbeat each minute.
 // So a restore can tell an idle cluster from one whose writes did not arrive.
 //
+// A member that has given entries their times also records each later step of its clock.
+//
 // upload_plan.h has its states and decisions. This class gathers the facts and runs the steps.
 //
 // Confined to the loop.
@@ -24,6 +26,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "server/backup/archive/log_file.h"
+#include "server/backup/archive/shipping/clock_watch.h"
 #include "server/backup/archive/shipping/context.h"
 #include "server/backup/archive/shipping/log_upload.h"
 #include "server/backup/archive/shipping/marks.h"
@@ -87,6 +90,8 @@ class WalArchiver {
   bool OthersMayFillGap();
   void OnApplied();
   void NoteForcedRevision();
+  void WatchClock();
+  void NoteClockStep();
   void Tick();
   void Wake();
   void LimitBacklog();
@@ -104,6 +109,7 @@ class WalArchiver {
   // UniqueEntry (log_file.h).
   void BeginGeneration(ResumePoint result, uint64_t entries);
   void UploadOrigin();
+  void UploadClockStep();
   void Ship();
   void Upload(std::vector<raft::Entry> entries);
   void OnShipped(absl::StatusOr<UploadedLog> shipped);
@@ -136,6 +142,9 @@ class WalArchiver {
   Ancestry ancestry_;
   std::vector<Origin> origins_;  // the tail's timeline lacks them
   std::optional<File> last_step_;
+  ClockWatch clock_watch_{context_.clock};
+  std::vector<File> clock_steps_;    // the archive lacks them
+  std::optional<Tail> last_upload_;  // of this process
   std::string unconfirmed_;  // ResumePoint::reason of the last listings, if they found no tail
   uint64_t term_ = 0;        // the raft term of the last full listing
   uint64_t due_index_ = 0;   // up to here, files are uploaded without a pause
@@ -159,6 +168,7 @@ class WalArchiver {
   base::RepeatedLines lines_;
   base::TimerId timer_ = 0;
   base::TimerId heartbeat_timer_ = 0;
+  base::TimerId clock_timer_ = 0;
   base::Lifetime lifetime_;
 };
 

@@ -94,7 +94,7 @@ class S3Store final : public ObjectStore {
     return DeleteKey(KeyOf(name));
   }
 
-  absl::Status RemoveAbandoned(absl::Duration age) override {
+  absl::Status RemoveAbandoned(absl::Duration age, NameFilter is_own) override {
     const std::string& prefix = client_.settings().prefix;
     const absl::Time limit = client_.clock().Wall() - age;
     // An abort between two pages would take away the upload that the second one begins after.
@@ -103,7 +103,8 @@ class S3Store final : public ObjectStore {
         "s3:ListBucketMultipartUploads", {{"uploads", ""}, {"prefix", prefix}}, ParseUploadPage,
         [&](UploadPage& page) {
           for (UploadPage::Upload& upload : page.uploads) {
-            if (upload.begun <= limit && upload.key.starts_with(prefix)) {
+            if (upload.begun <= limit && upload.key.starts_with(prefix) &&
+                is_own(std::string_view(upload.key).substr(prefix.size()))) {
               abandoned.push_back(std::move(upload));
             }
           }
@@ -130,6 +131,8 @@ class S3Store final : public ObjectStore {
     for (int pages = 0; pages < kListingPagesMax; ++pages) {
       BucketRequest request{.action = action, .method = "GET", .query = query};
       request.query.insert(next.begin(), next.end());
+      // S3Proxy refuses it beside a continuation token.
+      if (!next.empty()) request.query.erase("start-after");
       ETCDD_RETURN_IF_ERROR(client_.Call(request, [&](HttpAnswer& answer) -> absl::Status {
         ETCDD_ASSIGN_OR_RETURN(Page page, parse(answer.body));
         if (!next.empty() && page.next == next) {

@@ -1,5 +1,7 @@
 #include "server/backup/objects/s3/settings.h"
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -26,15 +28,57 @@ Setting FirstSet(Setting parameter, std::initializer_list<const char*> variables
   return parameter;
 }
 
-absl::StatusOr<Endpoint> EndpointOf(const Setting& given, const char* service,
-                                    const std::string& region) {
-  if (given.value.empty()) {
-    const char* const domain = region.starts_with("cn-") ? ".amazonaws.com.cn" : ".amazonaws.com";
-    return Endpoint{"https", absl::StrCat(service, ".", region, domain), ""};
-  }
+absl::StatusOr<Endpoint> GivenEndpoint(const Setting& given) {
   absl::StatusOr<Endpoint> endpoint = ParseEndpoint(given.value);
   if (!endpoint.ok()) return Within(given.source, endpoint.status());
   return endpoint;
+}
+
+// As in partitions.json of AWS's libraries. The first whose prefix fits the region counts.
+struct Partition {
+  const char* region_prefix;
+  const char* domain;
+  const char* dual_stack_domain;  // of other services than S3
+};
+constexpr auto kPartitions = std::to_array<Partition>({
+    {"cn-", "amazonaws.com.cn", "api.amazonwebservices.com.cn"},
+    {"eusc-", "amazonaws.eu", "api.amazonwebservices.eu"},
+    {"us-iso-", "c2s.ic.gov", "api.aws.ic.gov"},
+    {"us-isob-", "sc2s.sgov.gov", "api.aws.scloud"},
+    {"eu-isoe-", "cloud.adc-e.uk", "api.cloud-aws.adc-e.uk"},
+    {"us-isof-", "csp.hci.ic.gov", "api.aws.hci.ic.gov"},
+    {"", "amazonaws.com", "api.aws"},
+});
+
+absl::StatusOr<bool> IsTrue(const char* variable, const Environment& environment) {
+  const std::string value =
+      absl::AsciiStrToLower(absl::StripAsciiWhitespace(environment(variable)));
+  if (value.empty() || value == "false" || value == "true") return value == "true";
+  return absl::InvalidArgumentError(absl::StrCat(variable, " must be true or false"));
+}
+
+// `service` is "s3" or "sts".
+absl::StatusOr<Endpoint> EndpointOf(const Setting& given, const std::string& service,
+                                    const std::string& region, const Environment& environment) {
+  if (!given.value.empty()) return GivenEndpoint(given);
+  ETCDD_ASSIGN_OR_RETURN(const bool uses_fips, IsTrue("AWS_USE_FIPS_ENDPOINT", environment));
+  ETCDD_ASSIGN_OR_RETURN(const bool uses_dual_stack,
+                         IsTrue("AWS_USE_DUALSTACK_ENDPOINT", environment));
+  if (uses_fips && region.starts_with("cn-")) {
+    return absl::InvalidArgumentError("AWS_USE_FIPS_ENDPOINT: S3 has no such endpoint in China");
+  }
+  const Partition& partition = *std::ranges::find_if(kPartitions, [&region](const Partition& one) {
+    return region.starts_with(one.region_prefix);
+  });
+  const bool is_s3 = service == "s3";
+  // In GovCloud, the usual endpoint of STS is its FIPS endpoint.
+  const bool names_fips = uses_fips && (is_s3 || uses_dual_stack || !region.starts_with("us-gov-"));
+  const char* const domain =
+      uses_dual_stack && !is_s3 ? partition.dual_stack_domain : partition.domain;
+  return Endpoint{"https",
+                  absl::StrCat(service, names_fips ? "-fips" : "",
+                               uses_dual_stack && is_s3 ? ".dualstack." : ".", region, ".", domain),
+                  ""};
 }
 
 // As in AWS's libraries, a token travels without TLS only to this machine or to AWS's agents.
@@ -80,7 +124,7 @@ absl::StatusOr<RoleService> MachineService(const Environment& get) {
   }
   RoleService service;
   service.kind = RoleService::Kind::kInstance;
-  ETCDD_ASSIGN_OR_RETURN(service.endpoint, EndpointOf(url, "", ""));
+  ETCDD_ASSIGN_OR_RETURN(service.endpoint, GivenEndpoint(url));
   return service;
 }
 
@@ -109,7 +153,7 @@ absl::StatusOr<CredentialSettings> ResolveCredentials(const Environment& environ
     }
     web.session_name = get("AWS_ROLE_SESSION_NAME", "etcdd");
     const Setting sts = FirstSet({}, {"AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"}, environment);
-    ETCDD_ASSIGN_OR_RETURN(web.endpoint, EndpointOf(sts, "sts", region));
+    ETCDD_ASSIGN_OR_RETURN(web.endpoint, EndpointOf(sts, "sts", region, environment));
     settings.service = std::move(web);
     return settings;
   }
@@ -145,7 +189,7 @@ absl::StatusOr<S3Settings> ResolveS3Settings(const StoreUrl& url, const Environm
 
   const Setting endpoint = FirstSet({"the parameter endpoint", url.endpoint},
                                     {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"}, environment);
-  ETCDD_ASSIGN_OR_RETURN(settings.bucket, EndpointOf(endpoint, "s3", settings.region));
+  ETCDD_ASSIGN_OR_RETURN(settings.bucket, EndpointOf(endpoint, "s3", settings.region, environment));
   // A name with a dot does not fit AWS's certificate, and other servers seldom have the DNS names.
   const bool fits_host = endpoint.value.empty() && IsMadeOf(url.bucket, "-") &&
                          url.bucket == absl::AsciiStrToLower(url.bucket);

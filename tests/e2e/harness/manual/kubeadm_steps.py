@@ -7,6 +7,8 @@ import yaml
 
 ETCD_IMAGE = "registry.k8s.io/etcd:3.6.4-0"
 ARCHIVE = "/var/lib/etcd-archive"
+KEY = "/etc/kubernetes/pki/etcd/backup.key"
+ARCHIVE_WORDS = f"file://{ARCHIVE} --key-file {KEY}"
 SNAPSHOT = "/var/lib/etcd-backup.db"
 OTHER_PODS = "kube-apiserver", "kube-controller-manager", "kube-scheduler"
 _COPY = "/etc/kubernetes/etcd.yaml"
@@ -42,8 +44,8 @@ def _merging(block):
 
 def _back_to_etcd(spec, container):
     container["image"] = ETCD_IMAGE
-    container["command"] = _without_flags(container["command"],
-                                          ["--take-over-etcd-data", "--backup-url"])
+    container["command"] = _without_flags(
+        container["command"], ["--take-over-etcd-data", "--backup-url", "--backup-key-file"])
     for entries in spec["volumes"], container["volumeMounts"]:
         entries[:] = [entry for entry in entries if entry["name"] != "archive"]
 
@@ -91,7 +93,10 @@ class KubeadmSteps:
         self.follow([dataclasses.replace(result, text=_text(result), printed=[own_line])], node)
 
     def add_archive(self, *nodes):
-        excerpt, listing = self.below("Keep an archive")
+        key, excerpt, listing = self.below("Keep an archive")
+        self.follow([key], nodes[0])
+        for node in nodes[1:]:
+            node.write(KEY, nodes[0].do(f"cat {KEY}"))
         for node in nodes:
             self.edit_manifest(node, _merging(excerpt))
         self.follow([listing], nodes[0])
@@ -131,8 +136,8 @@ class KubeadmSteps:
             self.stop_pod(node, "etcd")
         for step in self.below("When the quorum is lost"):
             if has_archive and " failover " in step.text:
-                step = dataclasses.replace(step,
-                                           text=f"{_text(step)} -- --backup-url=file://{ARCHIVE}",
+                flags = f"--backup-url=file://{ARCHIVE} --backup-key-file={KEY}"
+                step = dataclasses.replace(step, text=f"{_text(step)} -- {flags}",
                                            printed=[*step.printed, "the archive: raft index ..."])
             self.follow([step], survivor)
 
@@ -142,7 +147,7 @@ class KubeadmSteps:
 
     def restore(self, *nodes, time=None):
         """From the snapshot, or with a time from the archive."""
-        first, others = (_replaced(step, SNAPSHOT, f"file://{ARCHIVE}" if time else SNAPSHOT)
+        first, others = (_replaced(step, SNAPSHOT, ARCHIVE_WORDS if time else SNAPSHOT)
                          for step in self.below("Restore")[:2])
         self._stop_all_pods(nodes)
         said = nodes[0].do(f"{first.text} --time {time}" if time else first.text)

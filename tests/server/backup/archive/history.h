@@ -73,11 +73,7 @@ class History {
     file.end = At(index);
     file.tag = ++tag_;
     bucket_->Set(file.Name(), "");
-    File proof = file;
-    proof.kind = FileKind::kProof;
-    proof.previous_index = index;
-    proof.base_tag = file.tag;
-    if (proved) bucket_->Set(proof.Name(), "");
+    if (proved) Prove(file);
     return file;
   }
   void Heartbeat(uint64_t index, absl::Time time) {
@@ -88,6 +84,15 @@ class History {
     file.end.time = time;
     file.tag = ++tag_;
     bucket_->Set(file.Name(), "");
+  }
+  // Records a restore test of `base`.
+  void Prove(const File& base, bool is_only_read = false) {
+    File proof = base;
+    proof.kind = FileKind::kProof;
+    proof.previous_index = base.end.index;
+    proof.base_tag = base.tag;
+    if (is_only_read) proof.tag = 0;
+    bucket_->Set(proof.Name(), "");
   }
   // The timeline has left `parent` at its present end, and shares `revision` with it.
   Origin Record(Origin::Reason reason, const History* parent,

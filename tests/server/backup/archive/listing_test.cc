@@ -54,7 +54,7 @@ class YearStore final : public objects::ObjectStore {
   }
   absl::Status Delete(std::string_view) override { return absl::PermissionDeniedError("locked"); }
   absl::Status Check(objects::Access) override { return absl::OkStatus(); }
-  absl::Status RemoveAbandoned(absl::Duration) override { return absl::OkStatus(); }
+  absl::Status RemoveAbandoned(absl::Duration, NameFilter) override { return absl::OkStatus(); }
   void Cancel() override {}
   std::string Description() const override { return "a year"; }
 

@@ -65,6 +65,33 @@ TEST_F(Expiry, ABaseThatWasNotReadReplacesNone) {
   EXPECT_EQ(SpansAfter(retention), "1-1251+");
 }
 
+TEST_F(Expiry, TheLastBaseThatWasReplayedStaysUntilANewerOneIsReplayed) {
+  history_.Log(1, 1);
+  File newest;
+  for (uint64_t base = 1; base <= 1001; base += 250) {
+    history_.Prove(newest = history_.Base(base), /*is_only_read=*/base > 251);
+    history_.Log(base + 1, base + 250);
+  }
+  Retention retention = Start();
+  clock_.AdvanceBy(absl::Hours(1000));
+  const auto bases_after_expiry = [&] {
+    const Catalog catalog = CatalogOf(bucket_);
+    const Timeline& timeline = catalog.timelines[0];
+    EXPECT_TRUE(WriteRetentionMark(*bucket_.Open(), timeline, timeline.chains.back()).ok());
+    for (const auto& name : retention.Expired(catalog, catalog.timelines[0], {newest.Name()})) {
+      bucket_.Erase(name);
+    }
+    const Catalog rest = CatalogOf(bucket_);
+    for (const Gap& gap : rest.timelines[0].gaps) EXPECT_EQ(gap.kind, Gap::Kind::kExpired);
+    std::vector<uint64_t> bases;
+    for (const Chain& chain : rest.timelines[0].chains) bases.push_back(chain.base.end.index);
+    return bases;
+  };
+  EXPECT_EQ(bases_after_expiry(), (std::vector<uint64_t>{251, 1001}));
+  history_.Prove(newest);
+  EXPECT_EQ(bases_after_expiry(), std::vector<uint64_t>{1001});
+}
+
 TEST_F(Expiry, AParentGoesOnlyIfItHasEndedAndItsOwnRetentionHasPassed) {
   Write();
   History parent(&bucket_, 1, Cause::kFirst, /*timeline=*/0);

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "server/backup/archive/expiry.h"
+#include "server/backup/replay/time_target.h"
 #include "tests/server/backup/archive/shipping_fixture.h"
 
 namespace etcdd::archive {
@@ -104,6 +105,42 @@ TEST_F(Shipping, AStepOfTheClockIsRecordedOnce) {
   ASSERT_EQ(steps.size(), 1u);
   EXPECT_EQ(steps[0].end.index, before.index);
   EXPECT_EQ(steps[0].end.time, before.time);
+}
+
+TEST_F(Shipping, AStepForwardIsRecordedWithoutALaterWrite) {
+  Start();
+  const Position before = Only().newest;
+  clock_.AdvanceBy(absl::Minutes(20));
+  const absl::Time stepped_at = clock_.Wall();
+  clock_.JumpWall(absl::Minutes(5));
+  clock_.AdvanceBy(absl::Seconds(3));
+  const std::vector<File> steps = Only().clock_steps;
+  ASSERT_EQ(steps.size(), 1u);
+  EXPECT_EQ(steps[0].end.index, before.index);
+  EXPECT_EQ(steps[0].stepped_to - steps[0].end.time, absl::Minutes(5));
+
+  const Timeline timeline = Only();
+  const auto end_at = [&](absl::Duration later) {
+    return replay::TimeTarget(&timeline, &timeline.generations[0], stepped_at + later)
+        .CheckEnd(before);
+  };
+  EXPECT_THAT(end_at(absl::Minutes(2)), FailsWith(absl::StatusCode::kOutOfRange, "went forward"));
+  EXPECT_THAT(end_at(absl::Minutes(6)), Succeeds());
+  EXPECT_THAT(end_at(-absl::Minutes(18)), Succeeds());
+  EXPECT_NE(replay::ClockDoubt(timeline, before.time - absl::Seconds(1)), "");
+  EXPECT_EQ(replay::ClockDoubt(timeline, stepped_at + absl::Minutes(6)), "");
+}
+
+TEST_F(Shipping, AClockThatIsSetBackAfterAJumpRefusesNoEarlierTime) {
+  Start();
+  for (const absl::Duration step : {absl::Hours(1), -absl::Hours(1)}) {
+    clock_.AdvanceBy(absl::Seconds(10));
+    clock_.JumpWall(step);
+  }
+  clock_.AdvanceBy(absl::Seconds(3));
+  const std::vector<File> steps = Only().clock_steps;
+  ASSERT_EQ(steps.size(), 2u);
+  for (const File& step : steps) EXPECT_GE(step.stepped_to, step.end.time);
 }
 
 TEST_F(Shipping, OneWrongAnswerOfTheStoreBeginsNoGeneration) {

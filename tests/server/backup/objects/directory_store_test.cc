@@ -73,7 +73,7 @@ TEST_F(DirectoryStoreTest, ListsAndDeletesOnAFullVolumeAndThenWritesAgain) {
   const auto store = Open();
   EXPECT_THAT(store->Put("a/new", "1"), FailsWith(StatusCode::kUnavailable, "No space"));
   EXPECT_EQ(store->List("").value().size(), 1U);
-  EXPECT_THAT(store->RemoveAbandoned(absl::ZeroDuration()), Succeeds());
+  EXPECT_THAT(store->RemoveAbandoned(absl::ZeroDuration(), nullptr), Succeeds());
   EXPECT_THAT(store->Delete("a/old"), Succeeds());
   EXPECT_THAT(store->Put("a/new", "1"), Succeeds());
 }
@@ -145,7 +145,7 @@ TEST_F(DirectoryStoreTest, RemovesOnlyOldTemporaryFiles) {
   const auto old = store->NewWriter("old").value();
   clock_->AdvanceBy(absl::Hours(2));
   const auto young = store->NewWriter("young").value();
-  ASSERT_THAT(Open()->RemoveAbandoned(absl::Hours(1)), Succeeds());
+  ASSERT_THAT(Open()->RemoveAbandoned(absl::Hours(1), nullptr), Succeeds());
   EXPECT_THAT(old->Commit(), FailsWith(StatusCode::kUnavailable, ""));
   EXPECT_THAT(young->Commit(), Succeeds());
 }

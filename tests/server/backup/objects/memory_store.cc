@@ -58,7 +58,7 @@ class MemoryBucket::Store final : public ObjectStore {
     return Try(Operation::kDelete, name, [&] { bucket_->Erase(std::string(name)); });
   }
 
-  absl::Status RemoveAbandoned(absl::Duration) override {
+  absl::Status RemoveAbandoned(absl::Duration, NameFilter) override {
     return Try(Operation::kRemoveAbandoned, "", [] {});
   }
 

@@ -76,6 +76,20 @@ TEST(S3Addresses, ComeFromTheUrlBeforeTheVariables) {
   EXPECT_EQ(BucketAt("s3://b?endpoint=http%3A%2F%2Fh:1&style=virtual"), "http://b.h:1");
 }
 
+TEST(S3Addresses, FollowTheVariablesForFipsAndDualStack) {
+  const std::pair<const std::string, std::string> fips = {"AWS_USE_FIPS_ENDPOINT", "True"};
+  const std::pair<const std::string, std::string> dual = {"AWS_USE_DUALSTACK_ENDPOINT", "true"};
+  EXPECT_EQ(BucketAt("s3://b", {fips}), "https://b.s3-fips.us-east-1.amazonaws.com");
+  EXPECT_EQ(BucketAt("s3://b", {dual}), "https://b.s3.dualstack.us-east-1.amazonaws.com");
+  EXPECT_EQ(BucketAt("s3://b", {fips, dual}),
+            "https://b.s3-fips.dualstack.us-east-1.amazonaws.com");
+  EXPECT_EQ(BucketAt("s3://b", {{fips.first, "false"}}), "https://b.s3.us-east-1.amazonaws.com");
+  EXPECT_EQ(BucketAt("s3://b?endpoint=https://own", {fips}), "https://own/b");
+  EXPECT_EQ(BucketAt("s3://b?region=us-iso-east-1"), "https://b.s3.us-iso-east-1.c2s.ic.gov");
+  EXPECT_FALSE(Resolve("s3://b", {{fips.first, "1"}}).ok());
+  EXPECT_FALSE(Resolve("s3://b?region=cn-north-1", {fips}).ok());
+}
+
 TEST(S3Credentials, ThatAreHalfGivenAreRefused) {
   EXPECT_THAT(Resolve("s3://b", {{"AWS_ACCESS_KEY_ID", "a"}}),
               FailsWith(StatusCode::kInvalidArgument, "AWS_SECRET_ACCESS_KEY"));

@@ -39,7 +39,8 @@ class Commands {
     if (command == "check") return store_->Check(first == "read" ? Access::kRead : Access::kWrite);
     if (command == "delete") return store_->Delete(first);
     if (command == "remove-abandoned") {
-      return store_->RemoveAbandoned(absl::Seconds(std::stoi(first)));
+      const auto is_own = [](std::string_view name) { return !name.starts_with("foreign/"); };
+      return store_->RemoveAbandoned(absl::Seconds(std::stoi(first)), is_own);
     }
     if (command == "get") return Get(first, words.at(2));
     if (command == "list") {

@@ -15,8 +15,8 @@ bool MustYield(const Meeting& meeting) {
   // A leader of the same history has gone on from this member's data: this disk is older.
   if (is_led && other.history.known() && other.history.value == own.history.value) return true;
   if (meeting.is_overruled || IsChosen(own)) return false;
-  // Both clusters have had both members, so the leader may be the one on an empty disk.
-  if (own.has_writes && own.knows_other && !IsChosen(other)) return false;
+  // Both clusters have had both members, so the leader may be the one that lacks writes.
+  if (own.has_writes && own.knows_other) return false;
   // Not OriginOf: an upgrade must not stop a cluster that an older release has created.
   const bool is_unused = own.history.origin == Origin::kCreatedEmpty && !own.has_writes;
   return is_led || (is_unused && meeting.has_place_for_other);

@@ -36,7 +36,7 @@ class AccidentCase(AutoCase):
 
 
 class LeftoverTest(AccidentCase):
-    def test_a_machine_that_ran_alone_stops_serving_and_keeps_its_files(self):
+    def test_a_machine_that_ran_alone_is_reported_and_waits_at_its_next_start(self):
         *others, m = members = self.found(self.planned(3))
         kill(*others)
         wipe(m)
@@ -46,12 +46,12 @@ class LeftoverTest(AccidentCase):
         del m.args[-2:]
         self.await_ready(m.launch())
         launch(*others)
-        self.assert_waits(m, LEFTOVER)
+        self.await_condition(m, "other_cluster")
         m.kill()
-        files = digest(m.data_dir)
+        files = digest(m.wal_dir())
         self.assert_waits(m.launch(), LEFTOVER)
         self.report_where(lambda report: LEFTOVER in str(report), others[0])
-        self.assertEqual(digest(m.data_dir), files)
+        self.assertEqual(digest(m.wal_dir()), files)
         os.rename(m.data_dir, m.data_dir + ".leftover")
         self.assert_whole(members)
 

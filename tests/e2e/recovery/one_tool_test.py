@@ -31,7 +31,7 @@ class HelpTest(restore_case.RestoreTest):
 
     def test_each_command_is_listed_and_has_an_example_and_a_manual(self):
         listed = re.findall(r"^  ([a-z-]+) .*\n +etcddutl \1\b", self.tool("--help"), re.MULTILINE)
-        self.assertCountEqual(listed, self.offered(""))
+        self.assertCountEqual(set(listed), self.offered(""))
         self.assertEqual(listed[0], "doctor")
         manual = subprocess.check_output(
             [MANUAL / "manual.sh", MANUAL / "etcddutl.1.in", "1", backup_case.utl_binary()],

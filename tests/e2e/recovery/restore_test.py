@@ -207,8 +207,8 @@ def cut(path):
 class TestSystemTest(RestoreCase):
     @staticmethod
     def flags_of(m):
-        return ["--name", m.name, "--initial-advertise-peer-urls", m.peer_url,
-                "--initial-cluster", f"{m.name}={m.peer_url}"]
+        url = f"http://{m.host}:{m.peer_port}"
+        return ["--name", "m", "--initial-advertise-peer-urls", url, f"--initial-cluster=m={url}"]
 
     def restored_as(self, m):
         self.tool("backup", "restore", self.url, "--data-dir", m.data_dir, *self.flags_of(m))
@@ -223,8 +223,8 @@ class TestSystemTest(RestoreCase):
         m.terminate()
 
     def alone(self, name):
-        made, = self.cluster(1, "--backup-url", self.url).members
-        made.data_dir = self.path(name)
+        made = self.member("--backup-url", self.url, data_dir=self.path(name))
+        made.args += self.flags_of(made)
         return made
 
     def test_it_is_never_the_latest_state_of_the_live_members(self):

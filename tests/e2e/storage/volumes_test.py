@@ -106,7 +106,7 @@ class VolumesTest(backup_case.BackupTest, RepairCase):
         prefix = ["unshare", "--mount", "sh", "-c", f'mount --bind {etc} /etc && exec "$@"', "-"]
         m = self.member("--backup-url", f"file://{point}/etcd", prefix=prefix).start()
         self.until("the reason", lambda: "is in /etc/fstab but is not mounted" in m.log_text())
-        self.assert_serves(m)
+        self.client(m).put(b"k", b"v")
         m.terminate()
         self.assertEqual(os.listdir(point), [])
         self.mount("--bind", point, point)

@@ -51,8 +51,8 @@ const char* Broken(const Meeting& meeting) {
   if (WasChosen(own) || meeting.has_same_past || meeting.is_overruled || !other.knows_other) {
     return verdict == kYield ? "it stops for a stranger, or against a person's choice" : "";
   }
-  const bool is_led = other.leads && meeting.has_same_cluster_id &&
-                      !(own.has_writes && own.knows_other && !WasChosen(other));
+  const bool is_led =
+      other.leads && meeting.has_same_cluster_id && !(own.has_writes && own.knows_other);
   const bool is_new = own.history.origin == kCreatedEmpty && !own.has_writes;
   const bool must_stop = is_led || (is_new && meeting.has_place_for_other);
   return must_stop == (verdict == kYield) ? "" : "it stops by another rule than the manual's";

@@ -266,9 +266,9 @@ class ChunkBuilder {
   std::vector<QueryState> queries_;
   WatcherGroup<QueryState> group_;
   HistoryChunk chunk_;
-  size_t held_bytes_ = 0;      // of the chunk
-  size_t revision_bytes_ = 0;  // of its last revision
-  size_t response_bytes_ = 0;  // of that revision's events in a response
+  size_t held_bytes_ = 0;          // of the chunk
+  size_t revision_bytes_ = 0;      // of its last revision
+  size_t response_bytes_ = 0;      // of that revision's events in a response
   size_t encoded_held_bytes_ = 0;  // the part of revision_bytes_ that is encoded
   bool encodes_prev_ = false;
 

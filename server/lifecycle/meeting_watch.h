@@ -58,8 +58,8 @@ class MeetingWatch {
   std::string apart_;
   absl::Duration apart_at_ = -absl::InfiniteDuration();
   std::map<uint64_t, membership::PeerIdentity> early_peers_;  // by member id
-  std::map<uint64_t, bool> early_senders_;  // whether each has led
-  Survey listed_peers_;                     // empty unless this member is the only voter
+  std::map<uint64_t, bool> early_senders_;                    // whether each has led
+  Survey listed_peers_;  // empty unless this member is the only voter
   joining::LogRateLimiter log_limiter_{parts_.host->clock()};
   base::Lifetime lifetime_;
 };

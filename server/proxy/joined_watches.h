@@ -102,9 +102,9 @@ class Watcher {
   friend struct SharedWatch;
   const int64_t start_revision_;
   struct SharedWatch* shared_ = nullptr;  // null: not joined
-  int64_t passed_ = 0;  // the events of next_revision that it has got in fragments
-  size_t index_ = 0;    // among the watchers of shared_
-  bool created_ = false;                  // OnCreated was called
+  int64_t passed_ = 0;    // the events of next_revision that it has got in fragments
+  size_t index_ = 0;      // among the watchers of shared_
+  bool created_ = false;  // OnCreated was called
 };
 
 class JoinedWatches final : private AnswerHandler {

@@ -168,12 +168,11 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
     const absl::Status listed = fs.List(options.wal_dir).status();
     if (!absl::IsNotFound(listed)) ETCDD_RETURN_IF_ERROR(listed);
     if (result.applied > 0) {
-      return DamageOf(
-          DamagedPart::kLog,
-          absl::FailedPreconditionError(absl::StrCat(
-              "the backend (", options.backend_path, ") holds data up to index ", result.applied,
-              " but there is no WAL in ", options.wal_dir,
-              "; the member's log was lost or moved")));
+      return DamageOf(DamagedPart::kLog,
+                      absl::FailedPreconditionError(absl::StrCat(
+                          "the backend (", options.backend_path, ") holds data up to index ",
+                          result.applied, " but there is no WAL in ", options.wal_dir,
+                          "; the member's log was lost or moved")));
     }
     if (!options.wal.synced_end_path.empty() && fs.Exists(options.wal.synced_end_path)) {
       return LogDamage(absl::DataLossError(absl::StrCat("there is no WAL in ", options.wal_dir,
@@ -202,12 +201,11 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
 
   const uint64_t last_index = found.summary.last_index;
   if (result.applied > last_index) {
-    return DamageOf(
-        DamagedPart::kLog,
-        absl::FailedPreconditionError(absl::StrCat(
-            "the backend (", options.backend_path, " index ", result.applied,
-            ") is ahead of the WAL in ", options.wal_dir, " (last index ", last_index,
-            "): the WAL was truncated or replaced")));
+    return DamageOf(DamagedPart::kLog,
+                    absl::FailedPreconditionError(absl::StrCat(
+                        "the backend (", options.backend_path, " index ", result.applied,
+                        ") is ahead of the WAL in ", options.wal_dir, " (last index ", last_index,
+                        "): the WAL was truncated or replaced")));
   }
   membership::Cluster cluster(result.cluster_id, result.member_id);
   ETCDD_RETURN_IF_ERROR(cluster.Restore(*backend.NewView()));

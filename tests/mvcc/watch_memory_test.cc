@@ -232,7 +232,7 @@ TEST(WatchLimitTest, ItCountsTheBytesOfTheResponse) {
   constexpr int kMany = 3000;  // of 20 bytes or less each
   WatchHubOptions options;
   options.history_read_bytes_max = options.fragment_bytes = 5000;
-  options.response_bytes_max = kMany * 20;
+  options.response_bytes_max = size_t{kMany} * 20;
   WatchFixture world(options);
   std::vector<ModelStore::Op> ops;
   ops.reserve(kMany);

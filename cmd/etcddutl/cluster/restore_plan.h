@@ -34,9 +34,9 @@ struct RestoreChoice {
 // What `etcddutl restore` says of the data that it has built.
 struct RestoredCopy {
   int64_t revision = 0;
-  int64_t raised_to = 0;                 // 0: the revision is kept
-  std::string time;                      // empty for a snapshot file
-  std::vector<std::string> state_flags;  // likewise
+  int64_t raised_to = 0;                   // 0: the revision is kept
+  std::string time;                        // empty for a snapshot file
+  std::vector<std::string> state_flags;    // likewise
   std::optional<absl::Duration> age = {};  // likewise; of that time, when the build ended
   int64_t newest_revision = 0;             // of its timeline; 0: not known
 };

@@ -14,7 +14,7 @@ from archived import await_archived, restorable_by
 from auto_case import (AUTO, TOKEN, AutoCase, give_secret, kill, launch, page, side_by_side,
                        url_of, wipe)
 from directories import digest
-from doctor_case import names, utl
+from doctor_case import utl
 from http_pages import metric
 
 BUMP = 1_000_000
